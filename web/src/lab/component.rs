@@ -27,13 +27,14 @@ use std::{
 };
 use yew::prelude::*;
 
-/// Storage key that keeps the story from opening automatically a second time.
+/// The browser storage key that records that the user has seen the tutorial, so that it does not open
+/// automatically again.
 const STORY_KEY: &str = "rumormill.story";
 
-/// Selector for the visible section's side panel.
+/// The CSS selector for the side panel of the visible section (Lab or Replay).
 const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
 
-/// Selector for the visible section's current branch button.
+/// The CSS selector for the time bar button of the history branch that is being played.
 const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -41,20 +42,21 @@ pub struct LabProps {
     /// Whether the section is visible. A hidden section keeps its state but is idle.
     pub active: bool,
     pub is_dark: bool,
-    /// The latest handoff and its sequence number. Each is applied once.
+    /// The latest input from another dashboard section. Its sequence number ensures that each input is
+    /// applied once.
     #[prop_or_default]
     pub input: Option<(u32, LabInput)>,
-    /// Whether this is Replay rather than the Lab.
+    /// Whether the component acts as the Replay section, which plays recordings instead of simulating.
     #[prop_or_default]
     pub is_replay: bool,
     /// A file dropped on the page.
     #[prop_or_default]
     pub file: Option<web_sys::File>,
-    /// Opens the link from a scenario file in the Lab.
+    /// Opens a saved run in the Lab. The argument is the URL query that was embedded in its scenario file.
     pub on_run: Callback<AttrValue>,
     /// The URL query.
     pub query: AttrValue,
-    /// Updates the URL query; `true` adds a history entry.
+    /// Updates the URL query. If the flag is `true`, a browser history entry is added.
     pub on_query: Callback<(AttrValue, bool)>,
 }
 
@@ -63,7 +65,7 @@ pub struct LabProps {
 pub enum LabInput {
     /// A cluster to simulate.
     Cluster(Rc<Handoff>),
-    /// The query of a scenario file's link.
+    /// The URL query of a saved run, read from a scenario file.
     Run(AttrValue),
 }
 
@@ -81,15 +83,15 @@ pub enum Msg {
     Again,
     /// The section has been hidden long enough to release memory.
     Rest,
-    /// A pointer event on the view.
+    /// A mouse or touch event on the cluster diagram, with its position.
     Pointer((Pointer, Point)),
-    /// A script requested the trace hash of a named scenario.
+    /// JavaScript on the page, such as a browser test, requested the trace hash of a named scenario.
     TraceHash(u32, String),
     /// The reduced-motion preference changed.
     Still(bool),
-    /// The sweep's band changed or was cleared.
+    /// The chart's percentile band, which summarises runs with many seeds, changed or was cleared.
     Band(Option<Rc<Band>>),
-    /// A shortcut that is not a plain action.
+    /// A keyboard shortcut that also moves the focus, and therefore cannot be expressed as an `Action`.
     Intent(Intent),
     /// A message for the share dialog.
     Share(ShareMsg),
@@ -97,14 +99,16 @@ pub enum Msg {
 
 #[derive(Debug)]
 pub struct Lab {
-    /// Shared with the key listener, which must decide synchronously whether to handle a key.
+    /// The UI state. It is shared with the key listener, which must decide synchronously whether to handle a
+    /// key.
     pub(super) view: Rc<RefCell<View>>,
     pub(super) frame: Frame,
     pub(super) pace: Pace,
     pub(super) meter: Meter,
     pub(super) canvas_set: Canvases,
     pub(super) background: Option<Background>,
-    /// Whether the last report had no text, or text for other lanes.
+    /// Whether the text panels are stale: the last report had no text data, or was built for other nodes than
+    /// the sequence diagram now shows.
     pub(super) lacks_text: bool,
     /// The number of commands awaiting a response.
     pub(super) waiting: u32,
@@ -115,20 +119,20 @@ pub struct Lab {
     pub(super) still: bool,
     /// Whether a click selected something, so that the inspector must scroll into view.
     pub(super) is_pointed: bool,
-    /// Whether the current press dragged a node, which suppresses the click.
+    /// Whether the current pointer press dragged a node. If so, the click event that follows is ignored.
     pub(super) was_dragged: bool,
-    /// The branch count and current branch at the last render.
+    /// The number of history branches and the index of the current one at the last render.
     drawn_branch: (usize, u32),
     /// The element to focus after it is rendered.
     pub(super) wants_focus: Option<&'static str>,
-    /// The theoretical curve.
+    /// The theoretical prediction of how a write spreads, drawn in the chart.
     pub(super) theory: Option<Rc<TheoryLine>>,
-    /// The sweep's percentile band.
+    /// The chart's percentile band, which summarises runs of this scenario with many seeds.
     pub(super) band: Option<Rc<Band>>,
     pub(super) revision: u64,
     /// The last known URL query.
     query: AttrValue,
-    /// The view that was current for that query.
+    /// The visualisation that was selected when the URL was last read or written.
     url_view_kind: ViewKind,
     pub(super) hook: Option<Hook>,
     render_started_ms: Cell<f64>,
@@ -183,7 +187,8 @@ impl Component for Lab {
         lab.spawn(ctx);
         lab.send(commands);
         lab.set_active(ctx);
-        // Do not autoplay if a link was opened or reduced motion is requested.
+        // Open the tutorial or autoplay only if neither the URL nor another section specifies a run. Autoplay
+        // also respects the reduced-motion preference.
         let is_first_visit = ctx.props().query.is_empty() && ctx.props().input.is_none();
         lab.apply_url(ctx);
         if is_first_visit && ctx.props().active && !is_replay {
@@ -255,7 +260,7 @@ impl Component for Lab {
             page::focus(id);
         }
         if std::mem::take(&mut self.is_pointed) {
-            // On a phone the panel is below the view and off screen.
+            // Scroll the side panel into view, because on a phone it is below the diagram and off screen.
             page::lift(SIDE);
         }
         let view = self.view.borrow();
@@ -287,7 +292,7 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
         if !active {
             return false;
         }
-        // Another section may have changed the setting.
+        // Reload the single-key shortcut preference, because another dashboard section may have changed it.
         view.borrow_mut().keys = page::single_keys();
         let Some(intent) = keys::intent(&key, &view.borrow()) else { return false };
         link.send_message(match intent {
@@ -403,7 +408,8 @@ impl Lab {
         self.rests = (!active).then(|| Timeout::new(REST_AFTER_MS, move || link.send_message(Msg::Rest)));
     }
 
-    /// Applies the URL query if it was changed externally.
+    /// Applies the URL query if something other than this component changed it, such as the browser's Back
+    /// button.
     fn apply_url(&mut self, ctx: &Context<Self>) {
         let query = &ctx.props().query;
         if *query != self.query {
@@ -417,7 +423,8 @@ impl Lab {
         self.url_view_kind = self.view.borrow().view_kind;
     }
 
-    /// Opens a scenario file's link, even if it is already open.
+    /// Opens the run that `query` encodes, even if the same run is already open. The query comes from a
+    /// scenario file.
     fn open_run(&mut self, ctx: &Context<Self>, query: &AttrValue) {
         self.query = query.clone();
         if let Some(read) = link::read(query) {
@@ -427,8 +434,8 @@ impl Lab {
         ctx.props().on_query.emit((query.clone(), false));
     }
 
-    /// Writes the view state to the URL, keeping the run only if it is still the linked one. A view change
-    /// adds a history entry; a selection change does not.
+    /// Writes the view state to the URL. A shared run stays in the URL only until another run starts.
+    /// Changing the visualisation adds a browser history entry, but changing the selection does not.
     pub(super) fn update_url(&mut self, ctx: &Context<Self>) {
         let view = self.view.borrow();
         let view_kind = view.view_kind;
@@ -483,7 +490,7 @@ impl Lab {
             self.view.borrow_mut().play_from(from_us);
         }
         self.send(commands);
-        // Seek without waiting for the next animation frame.
+        // If the worker is idle, send any pending seek now instead of waiting for the next animation frame.
         if self.waiting == 0 {
             self.seek();
         }

@@ -1,4 +1,5 @@
-//! The Lab's per-frame loop: requests simulated time from the worker, applies its reports and paints.
+//! The Lab's animation loop, which advances the simulation in the worker, applies the worker's reports and
+//! paints.
 
 use super::component::Lab;
 use super::model::pace::slow_motion_speed;
@@ -12,7 +13,8 @@ use std::rc::Rc;
 use yew::prelude::*;
 
 impl Lab {
-    /// Requests the due time and paints. Returns `true` if any text changed.
+    /// Handles an animation frame: sends the next playback command to the worker and paints the canvases.
+    /// Returns `true` if the HTML must be rendered again.
     pub(super) fn on_frame(&mut self, ctx: &Context<Self>, at_ms: f64) -> bool {
         let started_ms = now_ms();
         if let Some(command) = self.next_command(at_ms) {
@@ -50,7 +52,7 @@ impl Lab {
         }
         let view = view.borrow();
         if self.lacks_text && !view.playing && view.goal_us.is_none() {
-            // Playback has stopped, so refresh the text, which may predate the final position.
+            // Playback has stopped. Refresh the text panels, because they may show a slightly earlier time.
             self.lacks_text = false;
             return Some(Command::ReportOptions(view.look()));
         }
@@ -104,7 +106,7 @@ impl Lab {
             self.send(commands);
             news = true;
         }
-        // The slider may have moved again in the meantime.
+        // The user may have moved the time slider while the worker was busy, so send any pending seek.
         if self.waiting == 0 {
             self.seek();
         }
@@ -126,17 +128,18 @@ impl Lab {
         self.lacks_text = frame.text.is_none();
         let lanes = view.frame_options().view;
         let mut news = view.take(&mut frame);
-        // The selected node's peers arrive in a report that was built for the previous lanes.
+        // This report may have changed which nodes the sequence diagram shows. Its data is for the previous
+        // nodes, so another report is needed.
         self.lacks_text |= view.frame_options().view != lanes;
-        // Render immediately when a step completes.
+        // Render immediately when a step or seek completes, because no further report follows while paused.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
-            // Use the settings in effect at the time of the write.
+            // Base the theoretical curve on the settings that were in effect at the time of the latest write.
             let set = view.set_at(view.spread.since_us.unwrap_or(view.now_us));
             let line = |(tuning, network)| {
                 theory_line::line(view.spread.up, &tuning, &network, view.spread.has_cuts())
             };
-            // Recordings do not contain settings.
+            // A recording has no theoretical curve, because it does not contain the settings.
             self.theory = set.filter(|_| view.replay.is_none()).and_then(line).map(Rc::new);
         }
         self.frame = frame;
@@ -147,7 +150,7 @@ impl Lab {
     }
 }
 
-/// Limits `speed` so that in-flight payload messages are visible.
+/// Limits the playback `speed` so that the user can see in-flight messages that carry writes.
 fn slow_motion(speed: f64, frame: &Frame) -> f64 {
     let in_transit = frame.flights.iter().filter(|flight| {
         flight.payload && flight.sent_us.saturating_add(u64::from(flight.travels_us)) > frame.now_us

@@ -7,7 +7,7 @@ use crate::lab::panel::picture_panel::Pointer;
 use crate::lab::wire::protocol::MessageRef;
 use yew::prelude::*;
 
-/// Click tolerance around a node.
+/// How far from a node a click can be and still select it, in pixels.
 const HIT_SLACK_PX: f32 = 10.0;
 
 impl Lab {

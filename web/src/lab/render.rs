@@ -76,7 +76,7 @@ impl Lab {
         }
     }
 
-    /// Renders Replay before a file is opened.
+    /// Renders the Replay section while no recording is open.
     fn render_empty(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         html! {
             <div class="lab" data-testid="replay">
@@ -120,7 +120,8 @@ impl Lab {
         html! {
             <div class="lab-side">
                 { panel }
-                // Keep this mounted, so that a sweep continues while another panel is shown.
+                // Hide the statistics panel instead of unmounting it, so that its multi-seed sweep keeps
+                // running while another panel is shown.
                 <div class="lab-figures" hidden={view.side != Side::Figures}>
                     { figures(view, self.theory.as_deref(), sweep, on) }
                 </div>
@@ -130,7 +131,7 @@ impl Lab {
 
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
-        // The ring shows partitions with brackets instead.
+        // The ring view draws partitions as brackets, so its legend does not need the partition symbol.
         let signs = PathSymbols { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_positions())}
@@ -242,7 +243,8 @@ fn link_note(note: &LinkNote, is_seeking_link: bool, on: &Callback<Action>) -> H
     }
 }
 
-/// Returns the cluster status. Recordings do not show whether the state has converged.
+/// Returns the colour tone and text of the status indicator. For a recording it only counts the nodes that
+/// have the write, because recordings do not show whether the cluster has converged.
 fn status(view: &View) -> (Tone, String) {
     let cluster_status = view.cluster_status();
     let Spread { since_us, informed, up, cut, paths_cut, .. } = view.spread;
@@ -261,7 +263,8 @@ fn status(view: &View) -> (Tone, String) {
         None if cut => "Partitioned".to_owned(),
         None => no_write(true).to_owned(),
         Some(_) => {
-            // Unrecorded nodes may also have the write.
+            // Write "known to have" if the count is a lower bound, because nodes that were not recorded may
+            // also have the write.
             let have = if (view.write.is_none() && !view.has_unknown) || informed == up {
                 "have"
             } else {
@@ -307,7 +310,8 @@ fn announced(view: &View, words: String) -> String {
     }
 }
 
-/// Announces rounds only while a write spreads and when it completes, so that an idle cluster is silent.
+/// Returns the status text for screen readers. It includes the gossip round only while a write spreads and
+/// when it completes, so that an idle cluster causes no repeated announcements.
 fn spoken(view: &View, words: String) -> String {
     let Spread { informed, up, complete_us, .. } = view.spread;
     let round = |us: u64| us / view.interval_us().max(1);
@@ -327,7 +331,8 @@ fn spoken(view: &View, words: String) -> String {
     }
 }
 
-/// Returns a hint for the next step, or the guide text of the first preset.
+/// Returns the hint shown on the cluster diagram: how to start playback, or the guidance for the first
+/// preset.
 fn hint(view: &View) -> Option<AttrValue> {
     if view.story.is_some() || page::is_embedded() {
         return None;
@@ -362,7 +367,7 @@ fn selection(view: &View) -> String {
             let state = state_word(detail.state).to_ascii_lowercase();
             format!("Node {} selected: {state}{latest}", detail.id)
         }
-        // The node's state is added after the simulator responds.
+        // The worker has not sent this node's details yet, so announce only its name for now.
         _ => match view.selected.and_then(|node| view.name(node)) {
             Some(id) => format!("Node {id} selected"),
             None => "No node selected".to_owned(),

@@ -6,7 +6,7 @@ use crate::share::dialog::{Copied, Intent};
 use std::rc::Rc;
 use yew::AttrValue;
 
-/// The state of the open dialog.
+/// The state of the share dialog while it is open.
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
     pub(super) record: Option<Rc<Record>>,
@@ -17,7 +17,8 @@ pub(super) struct Sharing {
     /// The error from the last download.
     pub(super) unsaved: Option<AttrValue>,
     pub(super) copied: Option<Copied>,
-    /// The worker that replays the run; terminated when the dialog closes.
+    /// The worker that replays the run to compute its trace and hash. It is terminated when the dialog
+    /// closes.
     pub(super) background: Option<Background>,
 }
 
@@ -26,7 +27,7 @@ impl Sharing {
         self.record.is_none().then_some("Preparing the export")
     }
 
-    /// Records a failed replay. An already computed hash stays valid.
+    /// Records that replaying the run for export failed. A trace hash that was computed earlier is kept.
     pub(super) fn replay_failed(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
@@ -42,9 +43,9 @@ impl Sharing {
 #[derive(Debug)]
 pub enum ShareMsg {
     Intent(Intent),
-    /// The replay finished.
+    /// The background worker finished replaying the run. The bytes are its encoded report.
     Replayed(Vec<u8>),
-    /// The replay failed.
+    /// The background worker that replays the run failed with this error.
     Failed(String),
     /// A clipboard copy succeeded or failed.
     Copied(Copied),

@@ -1,5 +1,5 @@
-//! The Lab's share dialog. It pauses the run, requests its record, and replays it in a separate worker to
-//! compute the trace and hash.
+//! The Lab's share dialog. It pauses the simulation, fetches the run's operations from the worker, and
+//! replays them in a separate worker to compute the event trace and its hash.
 
 use super::component::{Lab, Msg};
 use super::model::action::{Action, ViewKind};
@@ -21,7 +21,7 @@ use crate::ui::{Dialog, Notice, Tone};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// The advice shown if no link can be created.
+/// The advice shown if the run cannot be shared as a URL, or if the URL is too long.
 const SEND_A_FILE: &str =
     "Send the scenario file instead. Drop it on the dashboard to open it, or run it from the command line.";
 
@@ -54,7 +54,7 @@ impl Lab {
         }
     }
 
-    /// Creates the link from the record and starts computing the hash.
+    /// Builds the shareable URL from the exported run in `record`, and starts computing the trace hash.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
         let view = self.view.borrow();
         if view.replay.is_some() {
@@ -173,7 +173,7 @@ impl Lab {
                 let text = scenario_file::write(&comments, &record.scenario);
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
-            // The trace is saved after the run has been replayed.
+            // The trace requires replaying the run first, so `on_replayed` saves it.
             Export::Trace => return,
         };
         self.note_saved(saved);

@@ -15,22 +15,22 @@ pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};
 /// The content of the side panel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Side {
-    /// Main actions and settings, or the summary of a recording.
+    /// The main actions and settings. In Replay, it shows the summary of the recording instead.
     #[default]
     Home,
-    /// The selected node, or the inspected message.
+    /// The inspector for the selected node or message.
     Chosen,
-    /// The remaining settings.
+    /// The settings that are not on the home panel.
     Settings,
     Events,
-    /// Counters, theoretical predictions and sweep results.
+    /// Traffic counters, theoretical predictions, and the results of repeating the run with many seeds.
     Figures,
 }
 
 /// A quick action that needs no selected node. Playback resumes to show its effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuickAction {
-    /// Writes a new value.
+    /// Writes a new value on an automatically chosen running node.
     Write,
     Crash,
     /// Splits the network in half.
@@ -40,26 +40,26 @@ pub enum QuickAction {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Simulates a cluster handed over by another section.
+    /// Simulates a cluster that another section of the dashboard has passed to the Lab.
     TakeOver(Box<Handoff>),
     /// Opens a file as a recording.
     OpenFile(Box<Given>),
-    /// Dismisses the file error.
+    /// Dismisses the error about a file that failed to open.
     DismissFile,
-    /// Opens a link, or reports why it is invalid.
+    /// Opens the run encoded in a shared URL, or reports why the URL is invalid.
     OpenLink(Result<Box<Opened>, String>),
-    /// Opens, advances or closes the story.
+    /// Opens, advances or closes the step-by-step tutorial.
     Story(Move),
     /// Selects a preset by name.
     Preset(String),
     Edit(Edit),
     /// Starts a new run with the current setup.
     NewRun,
-    /// Restarts the run without the manual actions.
+    /// Restarts the run from its script, discarding the operations that the user applied.
     StartOver,
     /// Starts a new run with another seed.
     NewSeed(u32),
-    /// Opens the sweep's run with this seed.
+    /// Starts a run with this seed, which the user picked from the results of a multi-seed sweep.
     Open(u64),
     PlayPause,
     Pause,
@@ -70,53 +70,53 @@ pub enum Action {
     /// Goes back by one gossip interval.
     BackRound,
     Seek(u64),
-    /// Seeks to the latest time played.
+    /// Seeks to the furthest time that playback has reached.
     ToEnd,
-    /// Starts a branch at the current time.
+    /// Starts a new branch (an alternative history) of the run at the current time.
     Fork,
-    /// Switches to another branch.
+    /// Switches to the branch of the run's history that has this index.
     Branch(u32),
     /// Enables or disables slow motion while messages are in flight.
     SlowMotion(bool),
-    /// Sets the speed, as a base-10 exponent.
+    /// Sets the playback speed, as a base-10 exponent: 0 is real time and -1 is ten times slower.
     Speed(f64),
     /// Selects a node, or clears the selection.
     Select(Option<u32>),
     /// Moves the selection by this many nodes.
     SelectBy(i64),
-    /// Moves the selection by this many rows.
+    /// Moves the node selection up or down by this many rows of the cluster diagram.
     SelectByRows(i64),
     /// Applies an operation to the cluster.
     Do(Operation),
     /// Applies a fault to the given node, or to the selected one.
     Fault(&'static Fault, Option<u32>),
-    /// Performs a quick action.
+    /// Performs one of the home panel's actions, which need no selected node.
     Try(QuickAction),
     CutHalves,
-    /// Writes the form's key and value on the selected node.
+    /// Writes the key and value from the inspector's write form on the selected node.
     Write,
-    /// Deletes the form's key on the selected node.
+    /// Deletes the key entered in the inspector's write form, on the selected node.
     DeleteKey,
     /// Drops the inspected message, or the selected node's next message.
     DropNext,
-    /// Prompts for the second node of a link fault.
+    /// Prompts for the second node of a fault that involves two nodes.
     PromptOther(&'static Fault),
-    /// Edits the name of the second node.
+    /// Updates the text of the "Other node" field, which names the second node of a two-node fault.
     Other(String),
-    /// Confirms the second node and applies the pending fault.
+    /// Submits the "Other node" field, and applies the two-node fault that was waiting for it.
     OtherNamed,
-    /// Increments the form's counter on the selected node.
+    /// Increments the counter named in the inspector's write form, on the selected node.
     Increment,
     Key(String),
     Value(String),
     Counter(String),
-    /// Switches the view.
+    /// Switches to another visualisation of the cluster.
     ViewKind(ViewKind),
     /// Applies the view and selection from the URL.
     ViewQuery(ViewQuery),
-    /// Sets the visible duration in microseconds.
+    /// Sets the length of the time window that the sequence diagram shows, in microseconds.
     Window(u64),
-    /// Colours nodes by this write, or by the latest one if `None`.
+    /// Colours the nodes by whether they have the write with this number, or the latest write if `None`.
     ByWrite(Option<u64>),
     /// Inspects a message, or stops inspecting.
     Message(Option<MessageRef>),
@@ -126,18 +126,18 @@ pub enum Action {
     Side(Side),
     /// Closes the most recently opened panel.
     Back,
-    /// Toggles the step buttons.
+    /// Shows or hides the time bar's buttons for stepping through events and rounds.
     Steps,
     /// Shows the selected node's membership view instead of the actual states.
     Beliefs(bool),
     Filter(FilterEdit),
     /// Restricts the event list to the selected node.
     OnlySelected(bool),
-    /// Switches to a page of the table.
+    /// Switches to a page of the node table.
     Page(u32),
     /// Dismisses the error message.
     Dismiss,
-    /// Dismisses the link notice.
+    /// Dismisses the notice that appears after a shared URL is opened.
     DismissLink,
     Help(bool),
     Meter,
@@ -145,21 +145,21 @@ pub enum Action {
     Keys(bool),
 }
 
-/// The form for writing on a node.
+/// The inspector's input fields for writes and faults on the selected node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Form {
     pub key: String,
     pub value: String,
     pub counter: String,
-    /// The second node of a link fault, as typed.
+    /// The text of the "Other node" field, which names the second node of a two-node fault.
     pub other: String,
-    /// The fault that is waiting for its second node.
+    /// The two-node fault that will be applied once the user names the second node.
     pub between: Option<&'static Fault>,
-    /// The number of values suggested so far.
+    /// The number of example values that have been filled into `value` so far.
     proposed: usize,
 }
 
-/// Values suggested in turn, so that repeated writes differ.
+/// Example values that are filled into the write form in turn, so that repeated writes differ.
 const PROPOSALS: [&str; 6] = ["red", "blue", "green", "amber", "violet", "white"];
 
 impl Default for Form {
@@ -176,7 +176,7 @@ impl Default for Form {
 }
 
 impl Form {
-    /// Suggests the next value, unless the user has entered one.
+    /// Fills in the next example value, unless the user has entered a custom value.
     pub fn propose(&mut self) {
         if PROPOSALS.contains(&self.value.as_str()) {
             self.proposed += 1;

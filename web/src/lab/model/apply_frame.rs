@@ -1,4 +1,4 @@
-//! Applies the worker's frames to the UI state. User actions are handled in `state`.
+//! Updates the UI state from each `Frame` that the worker reports. User actions are handled in `state`.
 
 use crate::draw::nodes::WriteState;
 use crate::lab::model::state::View;
@@ -16,7 +16,7 @@ impl View {
         }
     }
 
-    /// Applies a frame. Returns `true` if any text changed.
+    /// Updates the UI state from the worker's `frame`. Returns `true` if any displayed text changed.
     pub fn take(&mut self, frame: &mut Frame) -> bool {
         if frame.run != self.run {
             return false;
@@ -44,7 +44,8 @@ impl View {
             self.log.turn(turned_us);
         }
         self.series.extend(&frame.samples, &frame.done);
-        // Only do this after a seek, because a fresh edit reaches the panel before the worker.
+        // Reset the settings panel to the run's settings only after a seek or while replaying the past. At
+        // other times, the panel may contain an edit that the worker has not applied yet.
         if was_in_past || news_of_course || frame.turned_us.is_some() || self.seeking_link {
             self.follow();
         }
@@ -70,7 +71,8 @@ impl View {
             self.writes = text.writes;
             self.shown = text.shown;
             let is_unknown = |number| self.writes.iter().all(|write| write.number != number);
-            // A link can refer to a write that occurs while seeking to the link's time.
+            // Deselect a write that is no longer tracked. Wait while seeking to a shared URL's time, because
+            // the write that the URL selects may not have happened yet.
             if !self.seeking_link && self.write.is_some_and(is_unknown) {
                 self.write = None;
             }

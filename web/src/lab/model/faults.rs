@@ -6,26 +6,27 @@ use crate::ui::IconName;
 /// A fault or recovery action for a node.
 #[derive(Debug)]
 pub struct Fault {
-    /// The button's test ID.
+    /// The test ID of the button that applies the fault.
     pub name: &'static str,
     pub label: &'static str,
-    /// A one-sentence description.
+    /// A one-sentence description of the fault, shown as its button's tooltip.
     pub about: &'static str,
-    /// The shortcut key. Mutually exclusive faults can share one.
+    /// The shortcut key. Faults that never apply to the same node state can share a key.
     pub key: &'static str,
-    /// Faults with an icon are always visible, also in the table. The others are collapsed.
+    /// The button's icon. Faults with an icon are always visible in the inspector and the node table. The
+    /// others are under "More actions".
     pub icon: Option<IconName>,
     /// Returns `true` if the fault applies to a node in this state.
     pub applies: fn(NodeState) -> bool,
-    /// The operations to simulate.
+    /// Builds the cluster operations that simulate the fault.
     pub effect: Effect,
 }
 
-/// The operations of a fault.
+/// A function that builds the cluster operations for a fault.
 #[derive(Clone, Copy, Debug)]
 pub enum Effect {
     Node(fn(u32) -> Vec<Operation>),
-    /// Takes the node and a second node chosen by the user.
+    /// A fault between two nodes. The arguments are the selected node and a second node that the user names.
     Link(fn(u32, u32) -> Vec<Operation>),
 }
 

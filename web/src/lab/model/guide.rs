@@ -1,5 +1,5 @@
-//! The guide text for the first preset. It responds to the latest action and ends when the user injects a
-//! fault that it does not cover.
+//! The hints that guide the user through the first preset. Each hint responds to the latest operation. The
+//! hints stop if the user injects a fault other than a crash or a partition.
 
 use crate::format::hops;
 use crate::lab::model::presets;

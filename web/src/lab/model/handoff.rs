@@ -1,4 +1,5 @@
-//! Data that another section passes to the Lab, which loads it like a preset.
+//! A cluster description that another section of the dashboard passes to the Lab, which loads it like a
+//! preset.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::Setup;
@@ -11,8 +12,9 @@ pub struct Handoff {
     pub setup: Setup,
     /// Operations and their times, in microseconds from the start.
     pub script: Vec<(u64, Operation)>,
-    /// The time at which playback starts.
+    /// The simulated time at which playback starts, in microseconds.
     pub from_us: u64,
-    /// Describes the modelled cluster and the model's limits. If `None`, playback starts immediately.
+    /// If the setup models a real cluster, a description of that cluster and of the model's limits. The run
+    /// then opens paused. If `None`, playback starts immediately.
     pub model_of: Option<String>,
 }

@@ -10,7 +10,7 @@ use crate::lab::wire::protocol::Operation;
 pub const RING_ID: &str = "ring";
 /// The `id` of the event search field.
 pub const SEARCH_ID: &str = "event-words";
-/// The `id` of the field for a link's second node.
+/// The `id` of the input field that names the second node of a two-node fault.
 pub const OTHER_ID: &str = "other-node";
 
 /// The effect of a key press.
@@ -18,9 +18,9 @@ pub const OTHER_ID: &str = "other-node";
 pub enum Intent {
     Dispatch(Action),
     Search,
-    /// Focus the inspector.
+    /// Moves the keyboard focus to the node or message inspector.
     Inspect,
-    /// Focus the field for this fault's second node.
+    /// Moves the keyboard focus to the field that names the second node of this fault.
     Name(&'static Fault),
 }
 
@@ -47,7 +47,8 @@ pub const HELP: [(&str, &str); 19] = [
     ("?", "Show this help"),
 ];
 
-/// Returns the effect of a key press. Keys in fields and dialogs, and those with modifiers, are ignored.
+/// Returns the effect of a key press. Keys pressed in an input field, in a dialog or with a modifier are
+/// ignored.
 pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     if key.with_modifier || key.in_field || key.in_dialog {
         return None;
@@ -73,7 +74,7 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     if !view.keys && key.is_sign() && key.name != "?" {
         return None;
     }
-    // Only stepping and speed keys auto-repeat.
+    // Holding a key down repeats its action only for the stepping and speed keys.
     if key.repeated && !matches!(key.name.as_str(), "." | "," | "]" | "[" | "+" | "-") {
         return None;
     }

@@ -1,4 +1,5 @@
-//! Starts runs from presets, custom setups, handoffs and links, and opens recordings.
+//! Starts simulation runs from presets, custom setups, other dashboard sections and shared URLs. Also opens
+//! recordings.
 
 use crate::browser::files::Given;
 use crate::lab::model::action::{Action, ViewKind};
@@ -15,7 +16,7 @@ use crate::share::link::{Opened, Recipe};
 use std::rc::Rc;
 
 impl View {
-    /// Returns the script for a run with `nodes` nodes.
+    /// Returns the scripted operations, adjusted for a cluster of `nodes` nodes.
     pub(in crate::lab) fn script_for(&self, nodes: u32) -> Vec<(u64, Operation)> {
         if self.script_is_exact {
             presets::possible_with(&self.script, nodes)
@@ -30,7 +31,7 @@ impl View {
         Recipe { setup, preset, model_of: self.model_of.clone() }
     }
 
-    /// Opens a link's run at its time.
+    /// Starts the run encoded in a shared URL, and seeks to the time at which it was shared.
     pub(in crate::lab) fn open_link(&mut self, opened: Opened) -> Vec<Command> {
         let Opened { shared, lost } = opened;
         self.link_note =
@@ -64,7 +65,7 @@ impl View {
         (self.speed, self.view_kind_is_own) = (preset.speed, false);
     }
 
-    /// Loads a cluster from another section, paused at the start.
+    /// Loads a cluster that another dashboard section has passed to the Lab. The run is paused at its start.
     pub(in crate::lab) fn take_over(&mut self, handoff: Handoff) -> Vec<Command> {
         (self.preset, self.setup, self.script) = ("", handoff.setup, handoff.script);
         (self.own_name, self.model_of) = (handoff.name, handoff.model_of);
@@ -75,7 +76,8 @@ impl View {
         self.start()
     }
 
-    /// Applies a changed setup. At the start this creates a new run; later it applies only runtime settings.
+    /// Applies a changed setup. If the run is still paused at its start, it is replaced. Otherwise only the
+    /// gossip and network settings are applied to the running cluster.
     pub(in crate::lab) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.changed |= setup != self.setup;
         self.setup = setup;
@@ -165,7 +167,8 @@ impl View {
         self.not_opened = None;
         match given.bytes {
             Ok(bytes) => {
-                // The previous file may still be loading, so each gets its own number.
+                // The previous file may still be loading. Give each file its own number to match it with the
+                // worker's response.
                 self.file_sent = self.file_sent.max(self.run) + 1;
                 vec![Command::Open { run: self.file_sent, name: given.name, bytes }]
             }
@@ -176,8 +179,8 @@ impl View {
         }
     }
 
-    /// Switches to the recording that the worker has opened. This applies even if another file is pending,
-    /// because that one may be invalid.
+    /// Switches to the recording that the worker has opened. It does so even if a newer file is still
+    /// loading, because the newer file may turn out to be invalid.
     pub fn take_opened(&mut self, run: u32, facts: RecordingSummary) -> Vec<Command> {
         let (nodes, opens_us) = (facts.names.len() as u32, facts.opens_us);
         self.replay = Some(Rc::new(facts));
@@ -198,14 +201,16 @@ impl View {
         if !self.is_replay {
             return self.start();
         }
-        // The recording was lost with the worker. Run numbers are never reused.
+        // The failed worker held the only copy of the recording, so reset to the empty state. Keep the run
+        // counter, so that run numbers are never reused.
         let (run, keys) = (self.file_sent.max(self.run), self.keys);
         *self = Self::for_replay();
         (self.run, self.file_sent, self.keys) = (run, run, keys);
         Vec::new()
     }
 
-    /// Returns `true` if `action` needs a simulated run but this is Replay.
+    /// Returns `true` if `action` must be ignored because it needs a simulation and this is the Replay
+    /// section.
     pub(in crate::lab) fn needs_simulation(&self, action: &Action) -> bool {
         self.is_replay
             && matches!(

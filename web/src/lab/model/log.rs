@@ -1,35 +1,37 @@
-//! The event log of each branch. After a seek, resent lines replace those in the same interval, and later
-//! lines are kept.
+//! The event log, with separate entries for each branch of a run's history. After a seek, the worker sends
+//! some events again. They replace the entries in the same time interval, and later entries are kept.
 
 use crate::lab::wire::protocol::Branch;
 use crate::ui::event_text::{Filter, Line, Topic, gathered};
 
-/// Maximum number of highlights per branch, and separately of other lines.
+/// Maximum number of highlighted events, and separately of other events, in each branch's log.
 pub const LINES_MAX: usize = 500;
 
-/// The lines of all branches.
+/// The event logs of all branches of a run's history.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     branch: usize,
-    /// One log per branch.
+    /// The event log of each branch, by branch index.
     books: Vec<BranchLog>,
     made: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct BranchLog {
-    /// Highlights, oldest first.
+    /// The events whose topic is highlighted, oldest first. The event list shows only these by default.
     highlights: Vec<Line>,
-    /// Other lines, stored separately so that they cannot evict highlights.
+    /// The events that are not highlighted. They are stored separately so that they cannot evict highlighted
+    /// events.
     others: Vec<Line>,
-    /// The time up to which lines were last received.
+    /// The simulated time up to which the worker's last report covered events.
     received_us: u64,
-    /// Whether time just jumped to `received_us`, so that events at that instant may be resent.
+    /// Whether a seek just jumped to `received_us`, so that the worker may send events at exactly that time
+    /// again.
     is_turned: bool,
 }
 
 impl Log {
-    /// Switches to `branch`. A new branch inherits its parent's lines up to the fork.
+    /// Switches to the event log of `branch`. A new branch starts with its parent's events up to the fork.
     pub fn look_at(&mut self, branch: u32, branches: &[Branch]) {
         self.branch = branch as usize;
         for new in self.books.len()..=self.branch {
@@ -40,14 +42,14 @@ impl Log {
         }
     }
 
-    /// Records a seek to `at_us`, after which lines are resent.
+    /// Records a seek to `at_us`. The worker then sends the events from that time again.
     pub fn turn(&mut self, at_us: u64) {
         if let Some(book) = self.books.get_mut(self.branch) {
             (book.received_us, book.is_turned) = (at_us, true);
         }
     }
 
-    /// Adds the lines since the last call, up to `now_us`.
+    /// Adds the event log entries that the worker produced between the previous call and `now_us`.
     pub fn take(&mut self, lines: Vec<Line>, now_us: u64) {
         if self.books.is_empty() {
             self.books.push(BranchLog::default());
@@ -69,7 +71,7 @@ impl Log {
         (book.received_us, book.is_turned) = (now_us, false);
     }
 
-    /// Returns up to `count` matching lines as of `now_us`, newest first.
+    /// Returns up to `count` log entries that match `filter` and are not later than `now_us`, newest first.
     pub fn newest(&self, filter: &Filter, now_us: u64, count: usize) -> Vec<Line> {
         let Some(book) = self.books.get(self.branch) else { return Vec::new() };
         let (highlights, others) = (upto(&book.highlights, now_us), upto(&book.others, now_us));
@@ -88,7 +90,7 @@ impl Log {
         shown
     }
 
-    /// Returns `true` if there is a highlight at or before `now_us`.
+    /// Returns `true` if a highlighted event occurred at or before `now_us`.
     pub fn has_any(&self, now_us: u64) -> bool {
         self.books.get(self.branch).is_some_and(|book| !upto(&book.highlights, now_us).is_empty())
     }
@@ -110,8 +112,8 @@ fn upto(lines: &[Line], at_us: u64) -> &[Line] {
     &lines[..lines.partition_point(|line| line.at_us <= at_us)]
 }
 
-/// Replaces the lines after `after_us` and up to `until_us`. On overflow, membership lines are dropped first,
-/// because their number is quadratic.
+/// Replaces the log entries after `after_us` and up to `until_us` with `new`. If the log overflows,
+/// membership events are dropped first, because their number grows quadratically with the cluster size.
 fn replace(known: &mut Vec<Line>, after_us: u64, until_us: u64, new: Vec<Line>) {
     let start = upto(known, after_us).len();
     let end = upto(known, until_us).len().max(start);

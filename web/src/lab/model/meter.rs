@@ -1,14 +1,15 @@
-//! Performance statistics for UI frames and worker ticks. The caller supplies the timings.
+//! Performance statistics for the UI's animation frames and the worker's commands. The caller supplies the
+//! timings.
 
 use rumormill_core::sort::sort_by;
 use std::collections::VecDeque;
 
-/// The number of frames in the window; about four seconds.
+/// The number of recent animation frames that the statistics cover; about four seconds at 60 Hz.
 const FRAMES: usize = 240;
 
 #[derive(Clone, Debug, Default)]
 pub struct Meter {
-    /// Work done in the current frame, in milliseconds.
+    /// The time that the UI has spent on the current animation frame so far, in milliseconds.
     open_ms: f64,
     work_ms: VecDeque<f64>,
     gaps_ms: VecDeque<f64>,
@@ -20,27 +21,27 @@ pub struct Meter {
 pub struct Figures {
     /// Frames per second.
     pub frames_per_s: f64,
-    /// Median UI work per frame, in milliseconds.
+    /// The median time that the UI spends on an animation frame, in milliseconds.
     pub work_p50_ms: f64,
-    /// The 95th percentile of UI work per frame.
+    /// The 95th percentile of the time that the UI spends on an animation frame, in milliseconds.
     pub work_p95_ms: f64,
     pub work_max_ms: f64,
-    /// The 95th percentile of worker time per tick.
+    /// The 95th percentile of the time that the worker spends on a command, in milliseconds.
     pub tick_p95_ms: f64,
 }
 
 impl Meter {
-    /// Adds work to the current frame.
+    /// Adds `ms` milliseconds of UI processing time to the current animation frame.
     pub fn work(&mut self, ms: f64) {
         self.open_ms += ms;
     }
 
-    /// Records a worker tick.
+    /// Records that the worker spent `ms` milliseconds on one command.
     pub fn tick(&mut self, ms: f64) {
         push(&mut self.ticks_ms, ms);
     }
 
-    /// Ends the current frame.
+    /// Ends the current animation frame and records its timings.
     pub fn frame(&mut self, now_ms: f64) {
         if let Some(last_ms) = self.last_ms.replace(now_ms) {
             push(&mut self.gaps_ms, now_ms - last_ms);
@@ -48,7 +49,7 @@ impl Meter {
         push(&mut self.work_ms, std::mem::take(&mut self.open_ms));
     }
 
-    /// Returns statistics for the recent frames.
+    /// Returns statistics for the recent animation frames.
     pub fn figures(&self) -> Figures {
         let mean_gap_ms = self.gaps_ms.iter().sum::<f64>() / self.gaps_ms.len().max(1) as f64;
         Figures {

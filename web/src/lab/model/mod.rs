@@ -1,5 +1,5 @@
-//! The Lab's browser-independent UI model: a reducer over actions and frames, and the values derived from its
-//! state.
+//! The Lab's browser-independent UI model: a reducer over user actions and worker reports, and the values
+//! derived from its state.
 
 pub mod action;
 pub mod zones;

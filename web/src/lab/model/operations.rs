@@ -45,7 +45,8 @@ impl View {
             (QuickAction::Write, Some(node)) => {
                 let (key, value) = (self.form.key.clone(), self.form.value.clone());
                 self.form.propose();
-                // The tree view is rooted at the first node, but this write starts elsewhere.
+                // The tree view shows the route of a write from the first node. This write can start at any
+                // node, so show its actual route instead.
                 if self.view_kind == ViewKind::Tree && !self.view_kind_is_own {
                     self.view_kind = ViewKind::Propagation;
                 }
@@ -55,7 +56,8 @@ impl View {
         if !commands.is_empty() {
             self.pause_playback();
             self.playing = true;
-            // A broadcast is fast, whereas failure detection and recovery from a partition take seconds.
+            // Slow playback down for a broadcast, which is too fast to see. Use at least real time for
+            // everything else, because failure detection and recovery from a partition take seconds.
             let is_quick =
                 matches!(self.strategy(), Some(Strategy::Tree | Strategy::Hybrid)) && !self.spread.cut;
             self.speed = match trial {
@@ -69,7 +71,8 @@ impl View {
     /// Picks a running node, varying between calls.
     fn pick_running_node(&self) -> Option<u32> {
         let is_up = |node: &u32| self.marks.get(*node as usize).is_some_and(|mark| mark.state.is_up());
-        // A stride of 17 from 7 spreads the choices and avoids node 0, the writer in most presets.
+        // Start at node 7 to avoid node 0, the writer in most presets. Move on by 17 nodes per operation, so
+        // that successive choices are far apart.
         let first = 7 + 17 * self.series.operations().len() as u32;
         let nodes = self.nodes();
         (0..nodes).map(|step| (first + step) % nodes).find(is_up)
@@ -89,14 +92,16 @@ impl View {
         Vec::new()
     }
 
-    /// Returns the selected node's state from its details, or from its mark until they arrive.
+    /// Returns the selected node's state. Until the worker has sent that node's details, it uses the state
+    /// with which the node is drawn.
     pub(super) fn state_of_selected(&self) -> Option<NodeState> {
         let is_selected = |detail: &&Detail| Some(detail.node) == self.selected;
         let told = self.detail.as_deref().filter(is_selected).map(|detail| detail.state);
         told.or_else(|| self.marks.get(self.selected? as usize).map(|mark| mark.state))
     }
 
-    /// Prompts for the second node. The field exists only for a running node.
+    /// Prompts for the second node of the two-node fault `what`. The selected node must be running, because
+    /// the inspector has no input field otherwise.
     pub(in crate::lab) fn prompt_other(&mut self, what: &'static Fault) -> Vec<Command> {
         let is_up = self.state_of_selected().is_none_or(NodeState::is_up);
         if self.selected.is_none() {
@@ -112,7 +117,8 @@ impl View {
         Vec::new()
     }
 
-    /// Applies a fault to `node` or the selected node. Link faults take their second node from the form.
+    /// Applies a fault to `node` or the selected node. A two-node fault reads its second node from the
+    /// inspector's "Other node" field.
     pub(in crate::lab) fn inject_fault(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
         let Some(node) = node.or(self.selected) else { return self.prompt_selection() };
         match (fault.effect, self.find_node(self.form.other.trim()).filter(|other| *other != node)) {
@@ -142,7 +148,7 @@ impl View {
 
     /// Drops the selected node's next in-flight message.
     pub fn drop_next(&mut self, frame: &Frame) -> Vec<Command> {
-        // The inspected message takes priority.
+        // If the user is inspecting a message that is still in flight, drop that message instead.
         let is_inspected = |flight: &&Flight| self.message == Some(MessageRef::Id(flight.id)) && !flight.lost;
         if let Some(flight) = frame.flights.iter().find(is_inspected) {
             return self.perform(Operation::Drop(flight.id));

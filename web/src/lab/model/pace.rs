@@ -1,28 +1,31 @@
-//! Converts display frames into simulated time: how far the worker should advance, and which time to show
-//! meanwhile.
+//! Converts real time into simulated time during playback. For each animation frame, it determines how far
+//! the worker should advance and which time to display until the worker responds.
 
 use crate::browser::math::pow;
 
-/// The minimum speed, as a base-10 exponent.
+/// The minimum playback speed, as a base-10 exponent: a hundredth of real time.
 pub const SPEED_MIN: f64 = -2.0;
-/// The maximum speed, as a base-10 exponent.
+/// The maximum playback speed, as a base-10 exponent: ten times real time.
 pub const SPEED_MAX: f64 = 1.0;
-/// A quarter of real time, slow enough to see messages move.
+/// The default playback speed, as a base-10 exponent: a quarter of real time, slow enough to see messages
+/// move.
 pub const SPEED_DEFAULT: f64 = -0.6;
 
-/// Maximum time counted per frame, so that a hidden or slow page does not cause a jump.
+/// Maximum real time counted per animation frame, so that playback does not jump after the tab was hidden or
+/// slow.
 const FRAME_MS_MAX: f64 = 50.0;
 
-/// Minimum interval between text requests.
+/// Minimum interval between requests to the worker for the text panels' data, in milliseconds.
 const TEXT_EVERY_MS: f64 = 100.0;
 
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
     last_ms: Option<f64>,
-    /// Simulated time that is due but not yet requested.
+    /// Simulated microseconds that playback should advance by, but that have not been requested from the
+    /// worker yet.
     due_us: f64,
     text_at_ms: Option<f64>,
-    /// The moving average of the achieved fraction of the requested speed.
+    /// The moving average of the actual playback speed divided by the requested speed.
     reached: f64,
 }
 
@@ -39,7 +42,8 @@ impl Pace {
         }
     }
 
-    /// Consumes the due time and returns the target time, if at least a microsecond is due.
+    /// Returns the simulated time to which the worker should advance, and subtracts that advance from the
+    /// backlog. Returns `None` if the backlog is less than a microsecond.
     pub fn take(&mut self, now_us: u64) -> Option<u64> {
         let whole = self.due_us.floor();
         if whole < 1.0 {
@@ -49,7 +53,7 @@ impl Pace {
         Some(now_us + whole as u64)
     }
 
-    /// Returns `true` and restarts the interval if text should be requested.
+    /// Returns `true` if the text panels are due for a refresh, and if so restarts the refresh interval.
     pub fn wants_text(&mut self, real_ms: f64) -> bool {
         let wants = self.text_at_ms.is_none_or(|at| real_ms - at >= TEXT_EVERY_MS);
         if wants {
@@ -58,19 +62,20 @@ impl Pace {
         wants
     }
 
-    /// Returns the time to display. It extrapolates from the last frame up to the next event, because only
-    /// message positions change between events.
+    /// Returns the simulated time to display. It can run ahead of the worker's last report as far as the next
+    /// event, because only message positions change between events.
     pub fn shown_us(&self, now_us: u64, next_us: Option<u64>) -> u64 {
         let ahead = now_us + self.due_us as u64;
         next_us.map_or(ahead, |next| ahead.min(next.max(now_us)))
     }
 
-    /// Records the fraction of the requested time that a tick covered.
+    /// Records the fraction of the requested simulated time that the worker covered in one command.
     pub fn note_reached(&mut self, part: f64) {
         self.reached += (part - self.reached) * 0.1;
     }
 
-    /// Returns the achieved fraction of the speed if the run is falling behind.
+    /// Returns the actual playback speed as a fraction of the requested speed, if the simulation cannot keep
+    /// up.
     pub fn shortfall(&self) -> Option<f64> {
         (self.reached > 0.0 && self.reached < 0.8).then_some(self.reached)
     }
@@ -85,7 +90,8 @@ impl Pace {
 /// Minimum on-screen time for a message's movement to be visible.
 const VISIBLE_US: f64 = 300_000.0;
 
-/// Limits `speed` so that a message with this transit time is visible.
+/// Limits the playback `speed` so that a message that takes `travels_us` to arrive is on screen long enough
+/// to see.
 pub fn slow_motion_speed(speed: f64, travels_us: u32) -> f64 {
     speed.min(f64::from(travels_us.max(1)) / VISIBLE_US)
 }

@@ -12,11 +12,11 @@ use std::sync::LazyLock;
 pub struct Preset {
     pub name: &'static str,
     pub title: &'static str,
-    /// Describes what happens and what to look for.
+    /// The description shown to the user: what happens in the preset and what to look for.
     pub text: &'static str,
     /// The preferred view, if not the default.
     pub view_kind: Option<ViewKind>,
-    /// The speed, as a base-10 exponent.
+    /// The initial playback speed, as a base-10 exponent; 0 is real time.
     pub speed: f64,
     pub setup: Setup,
     /// Operations and their times, in microseconds from the start.
@@ -108,10 +108,10 @@ fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
 
-/// A speed at which individual hops are visible.
+/// A playback speed at which individual hops are visible, as a base-10 exponent.
 pub(in crate::lab) const SLOW: f64 = -0.9;
 
-/// Real-time speed, for processes that take seconds.
+/// The playback speed exponent for real time. It suits processes that take seconds.
 pub(in crate::lab) const REAL_TIME: f64 = 0.0;
 
 fn write(at_ms: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
@@ -122,7 +122,8 @@ fn setup(strategy: Strategy, nodes: &str) -> Setup {
     Setup { strategy, ..Setup::default() }.with(Field::Nodes, nodes)
 }
 
-/// Returns a setup with fixed latency, so that the first arrival has the fewest hops.
+/// Returns a setup with fixed latency, so that a write always reaches a node first over the route with the
+/// fewest hops.
 fn steady(strategy: Strategy, nodes: &str) -> Setup {
     Setup { variation: Variation::Fixed, ..setup(strategy, nodes) }
 }

@@ -22,7 +22,8 @@ impl View {
         self.request_report()
     }
 
-    /// Closes the topmost item: a secondary panel, then the message, then the node.
+    /// Goes back one level in the side panel. It closes the settings, events or statistics first, then the
+    /// message inspector, then the node inspector.
     pub(in crate::lab) fn back(&mut self) -> Vec<Command> {
         let is_chosen = self.selected.is_some() || self.message.is_some();
         match self.side {
@@ -49,7 +50,8 @@ impl View {
         }
         self.write = view_query.write;
         if view_query.selected != self.selected {
-            // The required data is requested below.
+            // Discard the report request that `select` returns, because this function ends with its own
+            // request.
             let _ = self.select(view_query.selected);
         }
         self.beliefs = view_query.beliefs && self.selected.is_some();

@@ -4,7 +4,7 @@ use crate::lab::wire::setup::Setup;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
-/// Maximum number of setups remembered per run. Typing produces many.
+/// Maximum number of setups remembered per run. Each keystroke in the settings panel can add one.
 const SETUPS_MAX: usize = 256;
 
 /// The setups used during a run.
@@ -32,7 +32,7 @@ impl History {
         }
     }
 
-    /// Returns the panel setup that produced these settings.
+    /// Returns the most recent settings panel values that produce `tuning` and `network`.
     pub(super) fn of(&self, tuning: Tuning, network: Network) -> Option<&Setup> {
         self.setups.iter().rev().find(|setup| meant(setup) == Some((tuning, network)))
     }

@@ -23,7 +23,7 @@ use crate::ui::event_text::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 
-/// Where autoplay starts. The first preset writes at 0.5 s.
+/// The simulated time at which autoplay starts, just before the first preset's write at 0.5 s.
 const SHOW_FROM_US: u64 = 400_000;
 
 /// Rows per table page, which keeps large tables responsive.
@@ -36,93 +36,95 @@ pub const WINDOWS: [(u64, &str); 4] =
 /// The name of a setup that is not a preset.
 pub(in crate::lab) const OWN: &str = "Custom setup";
 
-/// The result of opening a link.
+/// The result of opening a URL that encodes a shared run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkNote {
-    /// Opened with this many actions.
+    /// The shared run was restored completely. The value is its number of operations.
     Opened(usize),
-    /// Opened, except for the parts described.
+    /// The shared run was restored only in part. The string describes what is missing.
     Partly(String),
-    /// Not opened, for this reason.
+    /// The shared run could not be opened. The string gives the reason.
     Refused(String),
 }
 
 /// All displayed state except the animation.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// The setup shown in the panel.
+    /// The values shown in the settings panel.
     pub setup: Setup,
     pub errors: Errors,
     /// The preset on which the setup is based.
     pub preset: &'static str,
     pub changed: bool,
     pub(in crate::lab) script: Vec<(u64, Operation)>,
-    /// Whether the script comes from a manual run and must not be adapted to the cluster size.
+    /// Whether `script` must be replayed unchanged, as for a shared run, instead of being adapted to the
+    /// cluster size.
     pub(in crate::lab) script_is_exact: bool,
     /// The run's initial setup.
     pub(in crate::lab) began_as: Setup,
-    /// The number of the run opened from a link.
+    /// The number of the run that was opened from a shared URL, if any.
     pub linked: Option<u32>,
-    /// Whether a linked run is still seeking to the link's time. Settings applied meanwhile do not come from
-    /// the panel.
+    /// Whether a run opened from a shared URL is still seeking to the URL's time. Meanwhile, setting changes
+    /// come from the run's script, so the settings panel must be updated to match.
     pub(in crate::lab) seeking_link: bool,
-    /// The notice about the opened link.
+    /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
-    /// The cluster that this setup models, if any.
+    /// A description of the real cluster that this setup models, if any.
     pub model_of: Option<String>,
-    /// Whether this is Replay rather than the Lab.
+    /// Whether this state belongs to the Replay section, which plays recordings instead of simulating.
     pub(in crate::lab) is_replay: bool,
-    /// The number of the last file sent to the worker.
+    /// The run number assigned to the last recording file that was sent to the worker.
     pub(in crate::lab) file_sent: u32,
     /// The open recording.
     pub replay: Option<Rc<RecordingSummary>>,
     /// The name and error of a file that failed to open.
     pub not_opened: Option<(String, String)>,
-    /// The cluster's name if it is not a preset.
+    /// The name shown in the preset list if the setup does not come from a preset.
     pub own_name: String,
     /// The scenario, with the current tuning and network settings.
     pub scenario: Option<Scenario>,
-    /// Earlier setups, for seeking backwards.
+    /// The earlier values of the settings panel, which are restored when seeking backwards.
     pub(in crate::lab) history: History,
-    /// The current run number.
+    /// The number that identifies the current run. It increases with each new run or recording.
     pub run: u32,
-    /// The run number of the worker's last frame.
+    /// The run number in the worker's last report. It lags behind `run` while a new run is starting.
     pub(in crate::lab) reported_run: u32,
     pub playing: bool,
     /// Whether the first preset is autoplaying for a returning visitor.
     pub is_autoplay: bool,
-    /// The story's progress, while it is open.
+    /// The user's progress in the step-by-step tutorial, while it is open.
     pub(in crate::lab) story: Option<Story>,
     /// The time at which playback pauses automatically.
     pub(in crate::lab) stops_us: Option<u64>,
-    /// The target time of the current step.
+    /// The simulated time that a seek or round step in progress must reach.
     pub goal_us: Option<u64>,
     /// A seek target not yet sent to the worker.
     pub seek_us: Option<u64>,
-    /// The latest time played on the current branch.
+    /// The furthest time that playback has reached on the current branch of the run's history.
     pub end_us: u64,
     pub branches: Vec<Branch>,
-    /// The current branch.
+    /// The index in `branches` of the alternative history that is being played.
     pub branch: u32,
-    /// The speed, as a base-10 exponent.
+    /// The playback speed, as a base-10 exponent; 0 is real time.
     pub speed: f64,
-    /// Whether playback slows down while payload messages are in flight.
+    /// Whether playback slows down while messages that can carry writes are in flight.
     pub slow_motion: bool,
     pub selected: Option<u32>,
-    /// Node states from the last frame.
+    /// The state of each node in the worker's last report.
     pub(in crate::lab) marks: Vec<Mark>,
     pub view_kind: ViewKind,
     /// Whether the user chose `view_kind`.
     pub view_kind_is_own: bool,
     /// The duration shown by the sequence diagram, in microseconds.
     pub window_us: u64,
-    /// The number of nodes per row.
+    /// The number of nodes per row of the cluster diagram. The up and down arrow keys move the selection by
+    /// this many nodes.
     pub stride: u32,
-    /// The write by which nodes are coloured; `None` for the latest.
+    /// The number of the write whose propagation is highlighted; `None` for the latest write.
     pub write: Option<u64>,
-    /// The tracked writes, newest first.
+    /// The recent writes whose propagation is tracked, newest first.
     pub writes: Vec<WriteLine>,
-    /// View-specific data.
+    /// The additional data that the selected visualisation needs, such as a matrix.
     pub shown: ViewData,
     /// The inspected message.
     pub message: Option<MessageRef>,
@@ -130,36 +132,36 @@ pub struct View {
     pub message_line: Option<Box<MessageLine>>,
     /// The content of the side panel.
     pub side: Side,
-    /// Whether the step buttons are visible.
+    /// Whether the time bar shows the buttons for stepping through events and rounds.
     pub steps: bool,
     /// Whether the selected node's membership view is shown.
     pub beliefs: bool,
     pub form: Form,
     pub filter: Filter,
-    /// The current table page.
+    /// The index of the visible page of the node table.
     pub page: u32,
-    /// The time of the last frame.
+    /// The simulated time of the worker's last report, in microseconds.
     pub now_us: u64,
     /// The propagation of the latest write.
     pub spread: Spread,
     /// The number of partition groups.
     pub parts: u32,
-    /// The path symbols in use.
+    /// The network fault symbols that the cluster diagram currently uses, for its legend.
     pub signs: PathSymbols,
-    /// Whether any node's possession of the write is unknown.
+    /// Whether the recording leaves it unknown for some node whether it has the highlighted write.
     pub has_unknown: bool,
     /// The number of messages in flight.
     pub in_transit: u32,
-    /// The run's counters.
+    /// The cluster's traffic and event counters since the run started.
     pub totals: Totals,
-    /// The inspected node.
+    /// The details of the node shown in the inspector.
     pub detail: Option<Box<Detail>>,
-    /// The visible table rows.
+    /// The rows on the visible page of the node table.
     pub rows: Vec<Row>,
     /// The most suspected node and the number of nodes that suspect it.
     pub suspect: Option<(rumormill_core::NodeId, u32)>,
     pub log: Log,
-    /// The chart data.
+    /// The samples and operations that the time bar's chart shows.
     pub series: Series,
     /// Why the last action was rejected.
     pub refused: Option<String>,
@@ -193,7 +195,7 @@ impl View {
         (view, commands)
     }
 
-    /// Returns Replay's initial state.
+    /// Returns the initial state of the Replay section, in which no recording is open.
     pub fn for_replay() -> Self {
         let (mut view, _) = Self::new();
         (view.scenario, view.preset, view.run, view.is_replay) = (None, "", 0, true);
@@ -205,7 +207,7 @@ impl View {
             return Vec::new();
         }
         if self.reported_run == self.run {
-            // A further action dismisses the error.
+            // Any new user action dismisses the error message of the previous one.
             self.refused = None;
         }
         self.leave_story_for(&action);
@@ -253,7 +255,8 @@ impl View {
             Action::Fork => {}
             Action::Branch(branch) => {
                 self.pause_playback();
-                // On a slow machine, reaching the same time on the other branch takes several ticks.
+                // The worker may not reach the same time on the other branch in one command. Set a goal, so
+                // that the UI keeps advancing until it does.
                 let end_us = self.branches.get(branch as usize).map_or(0, |branch| branch.end_us);
                 self.goal_us = Some(self.now_us.min(end_us));
                 return vec![Command::Switch { branch, look: self.look() }];
@@ -281,7 +284,7 @@ impl View {
             Action::OtherNamed => {
                 return self.form.between.map(|fault| self.inject_fault(fault, None)).unwrap_or_default();
             }
-            // Handled by the component, which owns the frame with the messages.
+            // The `Lab` component handles this action, because it has the list of in-flight messages.
             Action::DropNext => {}
             Action::Key(key) => self.form.key = key,
             Action::Value(value) => self.form.value = value,
@@ -333,7 +336,7 @@ impl View {
         Vec::new()
     }
 
-    /// Returns up to `count` matching lines, newest first.
+    /// Returns up to `count` event log entries that match the user's event filter, newest first.
     pub fn shown_lines(&self, count: usize) -> Vec<Line> {
         self.log.newest(&self.filter, self.now_us, count)
     }
@@ -370,7 +373,7 @@ impl View {
         self.name(node).map_or_else(String::new, |name| name.to_string())
     }
 
-    /// Returns the plan for a sweep.
+    /// Returns the plan for a sweep, which repeats the current scenario with many random seeds.
     pub fn plan(&self) -> Option<Plan> {
         let scenario = self.scenario.as_ref()?;
         Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
@@ -398,7 +401,8 @@ impl View {
         let complete_us = self.spread.complete_us;
         let (before, after) = self.series.around(since_us, complete_us.unwrap_or(since_us))?;
         let now = self.totals;
-        // The completion time always has a sample, but the current time may not.
+        // If the write has reached all nodes, a chart sample exists for that time. Otherwise use the current
+        // totals, because the last sample may be older.
         let (messages, payload, bytes) = match complete_us {
             Some(_) => (after.messages, after.payload, after.bytes),
             None => (now.messages, now.payload, now.bytes),
@@ -438,7 +442,7 @@ impl View {
         (self.is_autoplay, self.stops_us) = (false, None);
     }
 
-    /// Autoplays the first preset from just before its write until the write is complete.
+    /// Autoplays the first preset from just before its write until the write has reached all nodes.
     pub fn begin_autoplay(&mut self) {
         self.play_from(SHOW_FROM_US);
         self.is_autoplay = true;
@@ -449,7 +453,8 @@ impl View {
         (self.playing, self.goal_us) = (self.has_run(), (from_us > 0).then_some(from_us));
     }
 
-    /// Plays a linked run from its start to the link's time instead of seeking there.
+    /// Plays a run that was opened from a shared URL from its start to the URL's time, instead of seeking
+    /// there.
     pub fn play_link(&mut self) {
         (self.playing, self.slow_motion, self.speed) = (true, true, presets::REAL_TIME);
         self.stops_us = self.seek_us.take();
@@ -467,7 +472,8 @@ impl View {
         self.scenario.as_ref().map_or(0, |scenario| scenario.tuning.interval_us.as_micros())
     }
 
-    /// Takes the pending seek. It also becomes the goal, because it can take several ticks.
+    /// Returns the command for the pending seek, if any. The target is also stored in `goal_us`, because the
+    /// worker may need further commands to reach it.
     pub fn take_seek(&mut self) -> Option<Command> {
         let to_us = self.seek_us.take()?;
         self.goal_us = Some(to_us);

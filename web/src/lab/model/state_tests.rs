@@ -527,7 +527,7 @@ fn branch_switch_completes_on_slow_machine() {
     assert_eq!((pair.view.branch, pair.view.now_us), (0, 4_000_000));
 }
 
-/// Returns a link to the current run.
+/// Returns the URL query that shares the current run.
 fn link(pair: &mut Pair) -> String {
     let Report::Record(record) = pair.worker.execute(Command::Record) else { panic!("a run is open") };
     write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us })
@@ -584,7 +584,7 @@ fn linked_run_shows_settings_at_link_time() {
     };
     assert_eq!(shown(&other), shown(&pair));
     assert!(!other.view.seeking_link && other.view.recipe() == pair.view.recipe());
-    // Later manual edits update the panel again.
+    // After the shared run has been restored, the user's own edits take effect in the settings panel again.
     other.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
     other.play(1);
     assert_eq!(shown(&other).1.strategy, Strategy::Tree);

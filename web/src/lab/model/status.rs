@@ -1,4 +1,4 @@
-//! The cluster status shown in the status chip and announced to screen readers.
+//! The one-line cluster status that is shown above the Lab and announced to screen readers.
 
 use crate::format::group;
 use crate::lab::wire::paths::paths_cut_words;
@@ -7,9 +7,9 @@ use crate::ui::Tone;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClusterStatus {
-    /// There is no run.
+    /// No simulation is running and no recording is open.
     Nothing,
-    /// The run is being set up.
+    /// The worker is still starting the simulation.
     Starting,
     AllDown,
     /// Nothing has been written.
@@ -42,8 +42,8 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns the chip text. Individual cut paths do not partition the cluster, so they are appended to the
-    /// status.
+    /// Returns the text of the status indicator. Individually blocked paths do not count as a partition, so
+    /// their number is appended to the status.
     pub fn words(self, spread: &Spread) -> String {
         let words = self.words_of(spread);
         match spread.paths_cut {
@@ -71,7 +71,7 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns a one-sentence explanation.
+    /// Returns a short explanation of the status for the user.
     pub fn explained(self) -> &'static str {
         match self {
             Self::Nothing => "There is no cluster.",

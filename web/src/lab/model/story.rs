@@ -1,5 +1,5 @@
-//! The eight-step gossip tutorial. Each scene applies operations to a run, plays until they take effect, and
-//! describes the result with the run's own figures.
+//! The story: an eight-step gossip tutorial. Each scene applies operations to a simulated cluster, plays
+//! until they take effect, and describes the result with figures measured in that simulation.
 
 use crate::format::{hops, span};
 use crate::lab::model::action::{Action, Side, ViewKind};
@@ -11,25 +11,27 @@ use crate::lab::wire::protocol::{Command, Operation};
 use crate::route::{Route, Section};
 use rumormill_core::Strategy;
 
-/// The number of steps.
+/// The number of steps in the tutorial.
 pub const STEPS: u8 = SCENES[SCENES.len() - 1].step;
 
-/// The speed for scenes with several round trips, as a base-10 exponent.
+/// The playback speed for scenes with several round trips, as a base-10 exponent.
 const CALM: f64 = -0.55;
 
-/// How long a run continues after the previous scene when skipping to a scene.
+/// The simulated time allowed for the preceding scene to finish, when the user jumps to a scene that rewinds
+/// the run.
 const RESULT_US: u64 = 3_000_000;
 
-/// A view and its caption. Each step has one or more scenes.
+/// One scene of the tutorial: its operations, view and caption. Each numbered step has one or more scenes.
 #[derive(Debug)]
 struct Scene {
     step: u8,
     title: &'static str,
     /// The label of the button that leads to this scene.
     button: &'static str,
-    /// The start time in milliseconds. A time before the previous scene starts a branch.
+    /// The simulated time at which the scene starts, in milliseconds. If it is before the previous scene, the
+    /// run rewinds and starts an alternative history.
     at_ms: u64,
-    /// A change of strategy starts a new run.
+    /// The scene's gossip strategy. If it differs from the previous scene's, a new run starts.
     strategy: Strategy,
     view_kind: ViewKind,
     speed: f64,
@@ -233,30 +235,30 @@ const SCENES: &[Scene] = &[
     },
 ];
 
-/// The caption above the view.
+/// The tutorial text and button shown above the cluster diagram.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Caption {
-    /// The step, numbered from 1.
+    /// The tutorial step, numbered from 1.
     pub step: u8,
     pub title: &'static str,
     pub text: String,
-    /// The button's label and target; `None` at the end.
+    /// The label and action of the button that continues the tutorial; `None` after the last scene.
     pub button: Option<(&'static str, Move)>,
     pub is_playing: bool,
 }
 
-/// Returns the URL hash of the first step.
+/// Returns the URL fragment that opens the tutorial's first step.
 pub fn address() -> String {
     Route::to(Section::Lab, "story=1").to_string()
 }
 
 impl View {
-    /// Returns the current step, unless the user has left the story.
+    /// Returns the current tutorial step, or `None` if the tutorial is closed or the user has interrupted it.
     pub fn story_step(&self) -> Option<u8> {
         self.story.filter(|story| story.phase != Phase::Left).map(|story| SCENES[story.scene].step)
     }
 
-    /// Returns the current caption.
+    /// Returns the caption of the current tutorial scene, if the tutorial is open.
     pub fn story_caption(&self) -> Option<Caption> {
         let story = self.story.as_ref()?;
         let Scene { step, title, during, result, .. } = SCENES[story.scene];
@@ -304,7 +306,8 @@ impl View {
         commands
     }
 
-    /// Starts a run whose script contains the earlier scenes.
+    /// Starts a new run that replays the operations of the scenes before `scene`, so that the user can jump
+    /// to it.
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
         let Scene { strategy, at_ms, .. } = SCENES[scene];
         let before = SCENES[..scene].iter().filter(|before| before.strategy == strategy);
@@ -319,7 +322,8 @@ impl View {
         commands
     }
 
-    /// Advances the scene after a worker report. Returns `None` if nothing changed.
+    /// Moves the current scene to its next phase after a worker report. Returns the commands to send, or
+    /// `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
         let mut story = self
             .story
@@ -353,7 +357,8 @@ impl View {
         Some(commands)
     }
 
-    /// Leaves the story if `action` changes the time or the run, which would invalidate the captions.
+    /// Interrupts the tutorial if `action` changes the time or the run, because the captions would no longer
+    /// match the simulation.
     pub(super) fn leave_story_for(&mut self, action: &Action) {
         use Action as A;
         let Some(story) = &mut self.story else { return };

@@ -1,34 +1,37 @@
-//! The user's position in the story. The scenes are defined in `story`.
+//! The user's position in the story, which is the Lab's step-by-step tutorial. The scenes are defined in
+//! `story`.
 
-/// The story's progress.
+/// The user's progress in the tutorial.
 #[derive(Clone, Copy, Debug)]
 pub struct Story {
     pub(super) scene: usize,
     pub(super) phase: Phase,
-    /// How long the previous write took to reach all nodes.
+    /// How long the latest write before this scene took to reach all nodes, in microseconds.
     pub(super) took_before_us: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Fast-forwarding through the earlier scenes.
+    /// The simulation is fast-forwarding through the tutorial's earlier scenes.
     CatchingUp,
-    /// Seeking to the scene's start.
+    /// The simulation is seeking to the time at which the current tutorial scene starts.
     Seeking,
-    /// Waiting until the worker reports this many operations.
+    /// Waiting for the worker to apply the scene's operations. The value is the total number of applied
+    /// operations to wait for.
     Acting(usize),
     Playing,
     Over,
-    /// The user has changed the run.
+    /// The tutorial is interrupted, because the user has changed the simulation.
     Left,
 }
 
-/// Navigation within the story.
+/// A navigation request within the tutorial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
     /// Goes to a step, numbered from 1.
     To(u8),
     Next,
-    /// Closes the story. The run is kept unless it uses the strategy that the story advises against.
+    /// Closes the tutorial. The run is kept, unless it uses the random strategy, which the last step shows
+    /// only for comparison.
     Close,
 }

@@ -2,7 +2,7 @@ use super::*;
 use crate::lab::model::action::QuickAction;
 use crate::lab::model::state::tests::Pair;
 
-/// Applies a move, plays the scene to its end and returns the caption.
+/// Navigates the tutorial as `wish` requests, plays the scene to its end and returns the caption.
 fn go(pair: &mut Pair, wish: Move) -> String {
     pair.dispatch(Action::Story(wish));
     for _ in 0..2_000 {

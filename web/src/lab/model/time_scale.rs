@@ -3,19 +3,20 @@
 use crate::format::seconds;
 use crate::lab::wire::protocol::Branch;
 
-/// Scale lengths. Fixed steps keep the scale from changing continuously.
+/// The durations that the time bar can span, in seconds. Fixed steps keep it from rescaling continuously
+/// during playback.
 const SPANS_S: [u64; 11] = [5, 10, 20, 30, 60, 120, 300, 600, 1_200, 1_800, 3_600];
 
-/// The slider's step, fine enough to follow a message.
+/// The resolution of the time slider in microseconds, fine enough to watch a single message move.
 pub const STEP_US: u64 = 1_000;
 
-/// Returns the smallest scale length that includes `end_us`.
+/// Returns the shortest time bar duration that includes `end_us`.
 fn span_us(end_us: u64) -> u64 {
     let fits = SPANS_S.into_iter().map(|s| s * 1_000_000).find(|span| *span >= end_us);
     fits.unwrap_or_else(|| end_us.div_ceil(3_600_000_000) * 3_600_000_000)
 }
 
-/// Returns the scale length for a run or recording.
+/// Returns the duration that the time bar spans for a run or recording that ends at `end_us`.
 pub fn scale_us(recorded: bool, end_us: u64) -> u64 {
     if recorded { recorded_span_us(end_us) } else { span_us(end_us) }
 }
@@ -25,7 +26,8 @@ fn recorded_span_us(end_us: u64) -> u64 {
     end_us.div_ceil(STEP_US).max(1) * STEP_US
 }
 
-/// Returns the fork points of the current branch and its children, in percent of the scale.
+/// Returns the times at which the current branch of the history and its children were forked, as percentages
+/// of the time bar's width.
 pub fn forks(branches: &[Branch], current: u32, span_us: u64) -> Vec<f64> {
     let begins_here = |(at, branch): &(usize, &Branch)| {
         branch.parent == Some(current) || (*at as u32 == current && branch.parent.is_some())

@@ -1,4 +1,4 @@
-//! The view state in the URL query.
+//! Reads and writes the URL query parameters that store the chosen visualisation and selection.
 
 pub use crate::draw::views::ViewKind;
 use crate::route;
@@ -6,19 +6,20 @@ use crate::route;
 /// The view parameters of a URL query.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ViewQuery {
-    /// `view=`
+    /// `view=`: the visualisation of the cluster, such as the ring or the table.
     pub view_kind: Option<ViewKind>,
     /// `sel=`: the selected node.
     pub selected: Option<u32>,
-    /// `write=`: the number of the write by which nodes are coloured; `None` for the latest.
+    /// `write=`: the number of the write whose propagation is highlighted; `None` for the latest write.
     pub write: Option<u64>,
     /// `beliefs=on`: whether to show the selected node's membership view.
     pub beliefs: bool,
-    /// `story=`: the story step, which determines all other fields.
+    /// `story=`: the tutorial step. If it is set, the step determines the view and the other parameters are
+    /// omitted.
     pub story: Option<u8>,
 }
 
-/// The parameter names.
+/// The names of the URL query parameters that `ViewQuery` reads and writes.
 const PARTS: [&str; 5] = ["view", "sel", "write", "beliefs", "story"];
 
 impl ViewQuery {

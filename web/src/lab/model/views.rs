@@ -1,4 +1,5 @@
-//! View-specific derived state: data requests to the worker, diagram lanes and captions.
+//! Values that depend on the selected visualisation: the data to request from the worker, the nodes in the
+//! sequence diagram, and captions.
 
 use crate::format::{group, seconds};
 use crate::lab::model::action::ViewKind;
@@ -9,12 +10,13 @@ use rumormill_core::{Strategy, sort::sort};
 /// Above this node count, a grid is more readable than a ring.
 pub const RING_NODES_MAX: u32 = 200;
 
-/// Maximum number of lanes when showing all nodes, and when showing a subset.
+/// The sequence diagram shows all nodes of a cluster up to this size. For a larger cluster, it shows at most
+/// `LANES_OF_SOME` nodes.
 pub const LANES_MAX: u32 = 30;
 const LANES_OF_SOME: usize = 20;
 
 impl View {
-    /// Returns the request for a report with text.
+    /// Returns the options for a full worker report, including the data for the text panels.
     pub fn look(&self) -> ReportOptions {
         let rows = (self.view_kind == ViewKind::Table).then_some((self.page * ROWS_PER_PAGE, ROWS_PER_PAGE));
         ReportOptions {
@@ -27,7 +29,7 @@ impl View {
         }
     }
 
-    /// Returns the request for an animation-only report.
+    /// Returns the options for a worker report that contains only the data needed for animation.
     pub fn frame_options(&self) -> ReportOptions {
         let view = if self.view_kind == ViewKind::Sequence { self.asked() } else { ViewRequest::Nothing };
         ReportOptions { write: self.write, view, ..ReportOptions::default() }
@@ -49,7 +51,8 @@ impl View {
         self.tree().is_some() || self.strategy() == Some(Strategy::Plumtree)
     }
 
-    /// Returns the effective view. Without a tree, the write's path replaces the tree view.
+    /// Returns the visualisation to draw. If the tree view is selected but the strategy has no tree, the
+    /// propagation view replaces it.
     pub fn view_kind_shown(&self) -> ViewKind {
         if self.view_kind == ViewKind::Tree && !self.has_tree() {
             ViewKind::Propagation
@@ -58,7 +61,8 @@ impl View {
         }
     }
 
-    /// Returns `true` for a recording of real nodes, which contains their views rather than actual states.
+    /// Returns `true` for a recording of real nodes. Such a recording contains only the statuses that the
+    /// nodes reported, not their actual states.
     pub fn is_of_real_nodes(&self) -> bool {
         self.replay.as_ref().is_some_and(|recorded| recorded.is_live)
     }
@@ -67,13 +71,14 @@ impl View {
         self.scenario.as_ref().map(|scenario| scenario.tuning.strategy)
     }
 
-    /// Returns the matrix's first node. A large matrix shows the block with the selected node.
+    /// Returns the node in the first row of the matrix view. A large cluster is split into blocks, and the
+    /// block that contains the selected node is shown.
     pub fn matrix_first(&self) -> u32 {
         self.selected.unwrap_or(0) / MATRIX_NODES_MAX * MATRIX_NODES_MAX
     }
 
-    /// Returns the nodes that have a lane: all in a small cluster, otherwise the selected node and its peers,
-    /// or the first nodes.
+    /// Returns the nodes shown in the sequence diagram. A small cluster is shown in full. A large one is
+    /// limited to the selected node and its peers, or to the first nodes if none is selected.
     pub fn lanes(&self) -> Vec<u32> {
         let nodes = self.nodes();
         let Some(selected) = self.selected.filter(|_| nodes > LANES_MAX) else {
@@ -149,7 +154,8 @@ impl View {
         format!("{of}. {} to {last} of {}", self.display_name(first), group(u64::from(nodes)))
     }
 
-    /// Returns the value and label of each selectable write. The first entry follows the latest write.
+    /// Returns the value and label of each option in the selector for the highlighted write. The first option
+    /// always selects whichever write is the latest.
     pub fn write_choices(&self) -> Vec<(String, String)> {
         let mut choices = vec![(String::new(), "latest write".to_owned())];
         choices.extend(self.writes.iter().map(|write| {
@@ -169,13 +175,14 @@ impl View {
         choices
     }
 
-    /// Returns the time of the write by which nodes are coloured.
+    /// Returns the time of the write whose propagation is highlighted.
     pub fn written_us(&self) -> Option<u64> {
         let chosen = self.write.and_then(|number| self.writes.iter().find(|write| write.number == number));
         chosen.map_or(self.spread.since_us, |write| Some(write.at_us))
     }
 
-    /// Returns each node's parent, if the view requested that data. The origin is its own parent.
+    /// Returns each node's parent in the propagation or broadcast tree, if the current view requested that
+    /// data. The writer is its own parent.
     pub fn parents(&self) -> Option<Vec<Option<u32>>> {
         match &self.shown {
             ViewData::Propagation(parents) => Some(parents.clone()),
@@ -187,7 +194,8 @@ impl View {
     }
 }
 
-/// Returns the text shown if there is no write. A recording may omit writes.
+/// Returns the text shown if no write is known. The wording differs for a recording, because it may omit
+/// writes that did occur.
 pub(in crate::lab) fn no_write(recorded: bool) -> &'static str {
     if recorded { "No writes recorded yet" } else { "No writes yet" }
 }

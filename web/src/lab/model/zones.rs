@@ -7,7 +7,8 @@ use crate::format::{nodes, span};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
-/// Extra latency per zone radius outside the zone, and its maximum.
+/// A node that is dragged out of its zone gains `RADIUS_US` of latency for each zone radius of distance, up
+/// to `AWAY_MAX_US`.
 const RADIUS_US: f32 = 600_000.0;
 const AWAY_MAX_US: u64 = 2_000_000;
 
@@ -35,7 +36,7 @@ impl View {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }
 
-    /// Returns the zones, including any drag in progress.
+    /// Returns the zones to draw. `moving` is the pending move of a node that the user is dragging.
     pub fn zones(&self, moving: Option<&Operation>) -> Zones {
         let (sizes, latency_us) = self.zone_sizes();
         let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();

@@ -6,7 +6,7 @@ use crate::lab::wire::diagnostics::{ProbeLine, StatusGroup, SuspicionLine, Timer
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// Renders the next round, pending probes and suspicions.
+/// Renders a node's timers: its next gossip round, pending probes and suspicions.
 pub(in crate::lab) fn timers(timers: &Timers) -> Html {
     let is_quiet = timers.probes.is_empty() && timers.suspicions.is_empty();
     html! {
@@ -60,7 +60,7 @@ fn suspicion(line: &SuspicionLine) -> Html {
     }
 }
 
-/// Renders the other nodes' views of the node.
+/// Renders the membership statuses that the other nodes report for the inspected node.
 pub(in crate::lab) fn peer_views(peer_views: &[StatusGroup]) -> Html {
     html! {
         <section aria-label="Status on other nodes" data-testid="opinions">
@@ -75,7 +75,7 @@ pub(in crate::lab) fn peer_views(peer_views: &[StatusGroup]) -> Html {
     }
 }
 
-/// Renders the number of nodes that share a view, and the first of their names.
+/// Renders one membership status, the number of nodes that report it, and the first few of their names.
 fn status_group(peer_view: &StatusGroup) -> Html {
     let unnamed = peer_view.count.saturating_sub(peer_view.who.len() as u32);
     let names = peer_view.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");

@@ -8,7 +8,8 @@ use crate::lab::wire::paths::PathSymbols;
 use crate::ui::{Check, Dialog, key_list};
 use yew::prelude::*;
 
-/// Renders the dialog. `keys` and `meter` are the states of its toggles.
+/// Renders the help dialog. `keys` and `meter` are the states of its checkboxes for single-key shortcuts and
+/// the performance meter.
 pub fn help(keys: bool, meter: bool, on: &Callback<Action>) -> Html {
     html! {
         <Dialog title="Lab help" testid="help" onclose={on.reform(|()| Action::Help(false))}>

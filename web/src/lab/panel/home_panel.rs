@@ -15,11 +15,11 @@ pub struct HomePanelProps {
     pub errors: Errors,
     /// The preset on which the setup is based.
     pub preset: &'static str,
-    /// The name used if it is not a preset.
+    /// The panel's title if the setup does not come from a preset.
     pub own_name: String,
-    /// Whether the setup requires a new run.
+    /// Whether the user has changed the node count or seed, which takes effect only in a new run.
     pub wants_new_run: bool,
-    /// Whether there is a cut to heal.
+    /// Whether the network has a partition or a blocked path that the user can heal.
     pub is_cut: bool,
     pub on: Callback<Action>,
 }
@@ -71,7 +71,7 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
     }
 }
 
-/// Renders the links to the events and figures panels.
+/// Renders the buttons that open the events and statistics panels.
 pub(in crate::lab) fn ways(on: &Callback<Action>) -> Html {
     html! {
         <>

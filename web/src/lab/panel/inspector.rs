@@ -53,7 +53,7 @@ pub fn inspector(view: &View, node: u32, on: &Callback<Action>) -> Html {
     }
 }
 
-/// Renders the write form.
+/// Renders the form for writing a key or incrementing a counter on the selected node.
 fn write_form(form: &Form, on: &Callback<Action>) -> Html {
     let submit = on.reform(|event: SubmitEvent| {
         event.prevent_default();
@@ -147,7 +147,8 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
     }
 }
 
-/// Describes how the node received the write. For an unrecorded node or write, only receipts are known.
+/// Describes when and how the node received the highlighted write. If a recording does not fully cover the
+/// node or the write, it cannot prove that the write is missing, so the text says "not known to have".
 fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_covered = !recorded || detail.inside.is_some();

@@ -42,7 +42,8 @@ pub(in crate::lab) fn node_actions(state: NodeState, form: &Form, on: &Callback<
     }
 }
 
-/// Renders the link faults. If one was chosen by shortcut, entering the second node applies it.
+/// Renders the "Other node" field and the buttons for two-node faults. If the user chose such a fault by
+/// shortcut, submitting the field applies it.
 fn with_other(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     let other = on.reform(|event: InputEvent| Action::Other(element::value(&event)));
     let named = on.reform(|event: SubmitEvent| {

@@ -10,7 +10,8 @@ use crate::ui::{Button, Column, RowField, Table};
 use rumormill_core::Status;
 use yew::prelude::*;
 
-/// The fields of the table and its export. Append new fields, because scripts read the export.
+/// The columns of the node table and of its CSV export. Add new columns at the end, because users' scripts
+/// read the export.
 pub const NODE_FIELDS: &[RowField<Row>] = &[
     Field::new("node", |row| Some(row.id.to_string())),
     Field::new("state", |row| Some(row.state.as_str().to_owned())).shown("State", |row| {
@@ -80,7 +81,8 @@ pub fn node_table(view: &View, on: &Callback<Action>) -> Html {
 struct NodeRowProps {
     row: Row,
     selected: bool,
-    /// This node's status in the selected node's view, if that view is shown.
+    /// This node's status in the selected node's member list. The outer `Option` is `None` if that column is
+    /// hidden, and the inner one if the member is unknown.
     believed: Option<Option<Status>>,
     recorded: bool,
     on: Callback<Action>,

@@ -23,26 +23,26 @@ pub enum Pointer {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
     pub view_kind: ViewKind,
-    /// The path symbols in use.
+    /// The network fault symbols that the diagram currently uses, for its legend.
     pub signs: PathSymbols,
-    /// Whether any node's possession of the write is unknown.
+    /// Whether the recording leaves it unknown for some node whether it has the highlighted write.
     pub has_unknown: bool,
     /// Whether the nodes' actual states are known.
     pub knows_truth: bool,
     pub nodes: u32,
-    /// The data source, shown in the left corner.
+    /// The preset selector or the recording's file name, shown in the top left corner.
     pub source: Html,
-    /// A hint for the next step.
+    /// A hint that tells the user what to do next. It replaces the caption.
     pub hint: Option<AttrValue>,
-    /// An explanation of the view.
+    /// A caption that explains the current visualisation.
     pub caption: Option<AttrValue>,
     /// The view selector and options, shown in the right corner.
     pub options: Html,
     /// A description of the selection for screen readers.
     pub selection: AttrValue,
-    /// The canvases, bottom first.
+    /// The three stacked canvases of the cluster diagram, bottom first.
     pub canvases: [NodeRef; 3],
-    /// The table, if visible.
+    /// The node table, which replaces the diagram if the table view is selected.
     pub table: Html,
     pub on_pointer: Callback<(Pointer, Point)>,
 }

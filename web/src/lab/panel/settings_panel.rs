@@ -14,7 +14,7 @@ pub struct SettingsPanelProps {
     pub errors: Errors,
     /// Whether playback slows down while updates are in flight.
     pub slow_motion: bool,
-    /// Whether the setup requires a new run.
+    /// Whether the user has changed the node count or seed, which takes effect only in a new run.
     pub wants_new_run: bool,
     pub on: Callback<Action>,
 }

@@ -1,4 +1,5 @@
-//! A run's traffic counters, theoretical predictions and sweep results.
+//! The statistics panel: traffic counters, theoretical predictions, and the results of repeating the run with
+//! many seeds.
 
 use crate::format::{bytes, group};
 use crate::lab::model::action::Action;
@@ -49,7 +50,7 @@ fn facts(totals: &Totals, is_real: bool) -> Vec<Fact> {
         ("Messages", group(totals.messages)),
         ("Payload messages", group(totals.payload)),
         ("Bytes", bytes(totals.bytes)),
-        // Includes random loss, partitions, stopped receivers and closed links.
+        // This counts messages lost to random packet loss, partitions, stopped receivers and closed links.
         ("Lost", if is_real { "unknown".to_owned() } else { group(totals.lost) }),
         ("Throttled", group(totals.throttled)),
     ]

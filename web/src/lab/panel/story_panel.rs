@@ -1,4 +1,4 @@
-//! The story's caption: progress, text and the button for the next scene.
+//! The tutorial panel: the step number, the caption and the button for the next scene.
 
 use crate::compare::Curves;
 use crate::lab::model::action::Action;

@@ -1,4 +1,5 @@
-//! The Lab's time bar: the coverage curve, branches and speed.
+//! The Lab's time bar: the chart of write propagation, the buttons for the run's alternative histories, and
+//! the speed control.
 
 use crate::browser::element;
 use crate::format::{after, group, hops, seconds, zone};
@@ -15,7 +16,8 @@ use yew::prelude::*;
 const TO_END: StepButton = ("Go to the end", IconName::Last, "G", "to-end");
 const FORK: StepButton = ("Fork the run at this time", IconName::Fork, "f", "fork");
 
-/// Renders the time bar. `shortfall` is the achieved fraction of the speed if the run is falling behind.
+/// Renders the time bar. If the simulation cannot keep up, `shortfall` is the actual playback speed as a
+/// fraction of the requested speed.
 pub fn time_bar(
     view: &View,
     chart: &NodeRef,

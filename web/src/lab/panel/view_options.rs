@@ -8,7 +8,7 @@ use crate::lab::wire::operation::even_zones;
 use crate::ui::{Choice, Segmented, Select};
 use yew::prelude::*;
 
-/// Renders the controls in the view's right corner.
+/// Renders the view selector and the current view's options, in the top right corner of the cluster diagram.
 pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
     html! {
         <>
@@ -78,7 +78,8 @@ pub(crate) fn window(
     }
 }
 
-/// Renders the selector for the write or key by which nodes are coloured. Each choice is a value and a label.
+/// Renders the selector for the write or key whose propagation is highlighted. Each choice is a value and a
+/// label.
 pub(crate) fn track_selector(
     name: &'static str,
     chosen: Option<String>,

@@ -1,5 +1,5 @@
-//! The Lab's canvases. Before each display frame, those whose content changed are repainted from the last
-//! worker frame.
+//! The Lab's canvases. On each animation frame, those whose content changed are repainted from the worker's
+//! last report.
 
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::views::{Form, ViewKind};
@@ -15,23 +15,25 @@ use yew::NodeRef;
 
 #[derive(Debug, Default)]
 pub struct Canvases {
-    /// The view's canvases, bottom first: edges, labels and cuts; messages; nodes. They are separate because
-    /// painting a thousand nodes takes most of a frame without a GPU.
+    /// The three stacked canvases of the cluster diagram. The bottom one has edges, labels and partitions,
+    /// the middle one messages, and the top one nodes. They are separate because repainting a thousand nodes
+    /// takes most of an animation frame without a GPU.
     pub canvases: [NodeRef; 3],
     /// The time bar's chart.
     pub chart: NodeRef,
     painters: [Painter; 3],
     chart_painter: Painter,
     pub figure: Figure,
-    /// The pressed node and the pointer position at the press.
+    /// The node on which the pointer is held down, and the position at which it was pressed.
     pub held: Option<(u32, Point)>,
-    /// The pending move while that node is dragged.
+    /// The `Move` operation to apply when the user releases the node that is being dragged.
     pub moving: Option<Operation>,
     whole_names: Vec<String>,
-    /// The names, shortened to fit.
+    /// The node names, shortened to fit as labels.
     names: Vec<String>,
     lanes: Vec<u32>,
-    // Cache keys.
+    // Each of these fields stores the inputs from which one part was last built. That part is rebuilt only if
+    // its inputs change.
     names_of: Option<(u32, usize)>,
     figure_of: Option<(ViewKind, u64)>,
     backdrop_of: Option<(Vec<u8>, Vec<Path>, bool)>,
@@ -42,18 +44,19 @@ pub struct Canvases {
 type FrontKey = (u32, u64, u64, Option<u32>, bool, bool, bool);
 type ChartKey = (u32, u64, usize, u64, u64, bool, u32);
 
-/// Painting inputs other than the frame and the view.
+/// The inputs for painting that are in neither the worker's `Frame` nor the UI state.
 #[derive(Clone, Copy, Debug)]
 pub struct PaintOptions<'a> {
-    /// The displayed time.
+    /// The simulated time to draw, in microseconds.
     pub shown_us: u64,
     pub is_dark: bool,
     /// Whether animation is disabled.
     pub still: bool,
     pub theory: Option<&'a TheoryLine>,
-    /// The sweep's percentile band.
+    /// The chart's percentile band, which summarises runs with many seeds.
     pub band: Option<&'a Band>,
-    /// Incremented on other visible changes, such as the selection's links or membership view.
+    /// A counter that forces a repaint when it changes. It covers changes that have no field here, such as
+    /// the selected node's links or member list.
     pub revision: u64,
 }
 
@@ -67,7 +70,7 @@ impl Canvases {
         self.chart_painter.attach(&self.chart, None);
     }
 
-    /// Returns the number of ring rows.
+    /// Returns the number of concentric rows in which the ring view arranges the nodes.
     pub fn rows(&self) -> u32 {
         self.figure.layout.rows
     }
@@ -82,7 +85,8 @@ impl Canvases {
         slack: f32,
     ) -> Option<Hit> {
         match view.view_kind.form() {
-            // Ignore messages, because the story requires clicks on nodes among hundreds of them.
+            // During the tutorial, only nodes can be clicked. It asks the user to click a node, and hundreds
+            // of messages would otherwise be in the way.
             Form::Positions if view.story_step().is_some() => {
                 self.figure.layout.hit(place, slack).map(Hit::Node)
             }
@@ -125,7 +129,8 @@ impl Canvases {
         self.paint_chart(view, paint_options);
     }
 
-    /// Updates the figure. Its input is rebuilt on text updates, not on every frame.
+    /// Updates the layout of the cluster diagram. The layout's input is rebuilt only if the view or
+    /// `revision` changes, not on every animation frame.
     fn lay_out(&mut self, view: &View, frame: &Frame, paint_options: &PaintOptions<'_>) {
         if self.painters.each_mut().map(Painter::fit).contains(&true) {
             (self.figure_of, self.backdrop_of, self.front_of) = (None, None, None);
@@ -201,7 +206,8 @@ impl Canvases {
         }
     }
 
-    /// Repaints the chart at a reduced rate, because it usually moves less than a pixel per frame.
+    /// Repaints the chart once per 50 ms of simulated time, because it usually moves less than a pixel per
+    /// animation frame.
     fn paint_chart(&mut self, view: &View, paint_options: &PaintOptions<'_>) {
         let samples = view.series.samples().last().map_or(0, |sample| sample.at_us / 50_000) as usize;
         let chart_of = (

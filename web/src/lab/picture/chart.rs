@@ -1,5 +1,5 @@
-//! The time bar's chart: coverage of the latest write, the theoretical curve, the sweep band and a mark for
-//! each operation.
+//! The time bar's chart. It shows the fraction of nodes that have the latest write, the theoretical
+//! prediction, the percentile band from runs with many seeds, and a mark for each operation.
 
 use crate::draw::chart::{Plot, area_between};
 use crate::draw::layout::{Point, round_step};
@@ -13,32 +13,35 @@ use crate::runs::Band;
 #[derive(Clone, Copy, Debug)]
 pub struct Chart<'a> {
     pub series: &'a Series,
-    /// All node names, shortened.
+    /// The names of all nodes, shortened to fit as labels.
     pub names: &'a [String],
-    /// The displayed time.
+    /// The current playback position, in microseconds of simulated time.
     pub now_us: u64,
-    /// The time at the right edge.
+    /// The simulated time at the chart's right edge, in microseconds.
     pub span_us: u64,
-    /// The coverage at the displayed time, if that is the latest time played.
+    /// The fraction of running nodes that have the latest write at `now_us`; `None` if the run has been
+    /// rewound.
     pub part_now: Option<f32>,
     /// The time of the latest write, if any.
     pub since_us: Option<u64>,
-    /// The theoretical curve, relative to the write.
+    /// The theoretical curve: microseconds since the latest write, and the fraction of nodes expected to have
+    /// it.
     pub theory: Option<&'a [(u64, f32)]>,
-    /// The sweep's percentile band, relative to the write.
+    /// The percentile band from runs with many seeds. Its times are relative to the latest write.
     pub band: Option<&'a Band>,
     pub width: f32,
     pub height: f32,
 }
 
-/// Horizontal margin: slightly more than half the slider's thumb. It must match the stylesheet.
+/// The left and right margin in pixels, slightly more than half the width of the time slider's thumb. It must
+/// match the stylesheet.
 const EDGE: f32 = 10.0;
 /// Top margin for operation labels.
 const TOP: f32 = 18.0;
 /// Bottom margin for the axis.
 const BOTTOM: f32 = 18.0;
 
-/// Returns the layers, bottom first.
+/// Returns the chart's drawing layers, bottom first.
 pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let plot = Plot::new((chart.width, chart.height), [TOP, EDGE, BOTTOM, EDGE], chart.span_us);
     let from_write = |values: &[(u64, f32)]| -> Vec<Point> {
@@ -53,7 +56,8 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let veil = (end_us > chart.now_us).then(|| plot.span(chart.now_us, end_us));
     let shown = samples.iter().take_while(|sample| sample.at_us <= end_us);
     let mut values: Vec<_> = shown.map(|sample| (sample.at_us, part(sample))).collect();
-    // Nodes may have received the write since the last sample.
+    // Extend the curve with the current value, because more nodes may have received the write since the last
+    // sample.
     values.extend(values.last().map(|(_, last)| (end_us, chart.part_now.unwrap_or(*last))));
     let measured = plot.steps(&values);
     let mut layers = vec![
@@ -84,7 +88,8 @@ fn seconds(plot: &Plot) -> Layer {
     words(Anchor::Middle, ticks.filter(|(at, _)| at.x > plot.left + 6.0 && at.x < plot.right - 6.0).collect())
 }
 
-/// Rounds up to the next of 0.1, 0.2, 0.5, 1, 2, 5 seconds and so on.
+/// Returns the interval between time axis ticks: `at_least_us` rounded up to 0.1, 0.2, 0.5, 1, 2, 5 seconds
+/// and so on.
 pub fn tick_step_us(at_least_us: f32) -> u64 {
     round_step((at_least_us.ceil() as u64).max(100_000))
 }
@@ -111,7 +116,7 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
         };
         let text = name(operation, &display_name) + &more;
         let x = plot.at(*at_us, 0.0).x;
-        // Slightly more than the font's character width.
+        // Estimate the label's width at 6.5 pixels per character, slightly more than the font needs.
         let width = text.len() as f32 * 6.5;
         if *at_us <= plot.end_us && x >= free_from && x + width < plot.right + EDGE {
             free_from = x + width + 6.0;

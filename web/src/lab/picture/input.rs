@@ -1,4 +1,4 @@
-//! Converts the Lab's state and last frame into the input for the cluster view.
+//! Converts the Lab's UI state and the worker's last report into the input for the cluster diagram.
 
 use crate::draw::figure::Cluster;
 use crate::draw::labels;
@@ -9,9 +9,11 @@ use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
 use rumormill_core::Status;
 
-/// Builds the figure's input. `moving` is the move of a node that is being dragged.
+/// Builds the input for laying out the cluster diagram. `moving` is the pending move of a node that the user
+/// is dragging.
 pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Operation>) -> Cluster {
-    // The tree follows the membership view, because a crash is detected only later.
+    // Build the tree from a node's member list, not from the actual states. A crashed node stays in the
+    // broadcast tree until its peers detect the crash.
     let held =
         |(node, mark): (usize, &Mark)| (node as u32, *frame.held.get(node).unwrap_or(&mark.state.is_up()));
     Cluster {
@@ -26,7 +28,8 @@ pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Ope
     }
 }
 
-/// Builds the scene at `now_us`, shortly after the frame. If given, `beliefs` replace the actual states.
+/// Builds the nodes and messages to draw at `now_us`, which can be slightly later than `frame`. If `beliefs`
+/// is given, nodes are drawn with those membership statuses instead of their actual states.
 pub fn scene(
     layout: &Layout,
     frame: &Frame,
@@ -46,7 +49,7 @@ pub fn scene(
     };
     let message = |flight: &Flight| {
         let (from, to) = layout.line(flight.from.into(), flight.to.into())?;
-        // Without animation, a message is drawn just before its receiver.
+        // If animation is disabled, draw each message at a fixed position close to its receiver.
         let part = if is_still { 0.9 } else { progress(flight, now_us) };
         Some((Some(flight.id), Message { from, to, part, is_payload: flight.payload, is_lost: flight.lost }))
     };

@@ -7,16 +7,17 @@ use rumormill_core::Status;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
-    /// The nodes that have a lane, from the top.
+    /// The nodes shown in the sequence diagram, from top to bottom. Each has a horizontal line, called a
+    /// lane.
     pub lanes: &'a [u32],
-    /// All node names, shortened.
+    /// The names of all nodes, shortened to fit as labels.
     pub names: &'a [String],
-    /// When each lane's node received the write.
+    /// For each node in `lanes`, the time at which it received the highlighted write.
     pub learned: &'a [Option<u64>],
     pub frame: &'a Frame,
-    /// The applied operations.
+    /// The operations applied to the cluster, each with its simulated time.
     pub operations: &'a [(u64, Operation)],
-    /// The time at the right edge.
+    /// The simulated time at the diagram's right edge, in microseconds.
     pub now_us: u64,
     /// The inspected node's membership view, if it replaces the actual states.
     pub beliefs: Option<&'a [Option<Status>]>,
@@ -25,7 +26,7 @@ pub struct Subject<'a> {
 /// Top margin for the caption.
 const TOP: f32 = 44.0;
 
-/// Builds the diagram. The caller sets its size, window and selection.
+/// Builds the sequence diagram. The caller sets its size, time window and selection.
 pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let Subject { lanes, frame, now_us, .. } = *subject;
     let place = |node: u32| lanes.iter().position(|lane| *lane == node);
@@ -81,8 +82,9 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
     }
 }
 
-/// Derives a node's phases from its crashes and restarts. For an observed status or an unrecorded stop, only
-/// the current state is known.
+/// Returns the times at which a node's lane changes appearance, derived from its crashes and restarts. Only
+/// the current state is used if the lane shows another node's view of it (`believed`), or if the time at
+/// which it stopped was not recorded.
 fn phases(
     mark: Option<&Mark>,
     believed: Option<Option<Status>>,
@@ -100,7 +102,8 @@ fn phases(
     if let Some(learned_us) = learned_us {
         let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
         phases.insert(after, (learned_us, Phase::Fresh));
-        // The node still has the write, so it restarted with its data.
+        // The node has the write now, so any later restart must have kept its data. Show the write in those
+        // periods too.
         phases[after..].iter_mut().filter(|(_, it)| *it == Phase::Up).for_each(|(_, it)| *it = Phase::Fresh);
     }
     phases

@@ -1,5 +1,5 @@
-//! Draws the matrix view, with one row per node and one column per member or write. Incorrect statuses are
-//! boxed.
+//! Draws the matrix view, with one row per node and one column per member or write. A box marks each
+//! membership status that contradicts the member's actual state.
 
 use crate::draw::labels::widest_px;
 use crate::draw::layout::Point;
@@ -13,7 +13,7 @@ use rumormill_core::Status;
 #[derive(Clone, Copy, Debug)]
 pub struct MatrixScene<'a> {
     pub matrix: &'a Matrix,
-    /// All node names, shortened.
+    /// The names of all nodes, shortened to fit as labels.
     pub names: &'a [String],
     /// The writes, if the columns represent writes.
     pub writes: Option<&'a [WriteLine]>,
@@ -40,7 +40,8 @@ struct Cells {
     high: f32,
     rows: u32,
     columns: u32,
-    /// Rows of writes wrap into blocks placed side by side.
+    /// The number of rows in each block. If the write matrix is too tall, its rows wrap into blocks placed
+    /// side by side.
     rows_per_block: u32,
     block_wide: f32,
 }
@@ -76,7 +77,7 @@ impl MatrixScene<'_> {
         (row < cells.rows).then_some(self.matrix.first + row)
     }
 
-    /// Returns the layers, bottom first.
+    /// Returns the matrix's drawing layers, bottom first.
     pub fn layers(&self) -> Vec<Layer> {
         let cells = self.cells();
         let mut layers = vec![self.names(&cells), self.headings(&cells)];
@@ -138,7 +139,7 @@ impl MatrixScene<'_> {
         }
         let node = |column: u32| {
             let mark = self.marks.get((self.matrix.first + column) as usize)?;
-            // Show only liveness here, not possession of the write.
+            // The column header shows only whether the node is running, not whether it has the write.
             let node = mark.node(Point::new(cells.center(0, column).x, TOP - 8.0));
             let state = if mark.state.is_up() { State::Alive } else { node.state };
             Some(Node { state, news: WriteState::Lacks, ..node })

@@ -1,4 +1,5 @@
-//! Draws partitions and cut or slow paths, which are known only in simulations and their recordings.
+//! Draws network partitions and blocked or slow paths. They are known only in simulations and in recordings
+//! of simulations.
 
 use crate::draw::layout::{Layout, Point, Shape};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
@@ -12,7 +13,7 @@ pub fn layers(layout: &Layout, frame: &Frame) -> Vec<Layer> {
     layers
 }
 
-/// Draws cut and slow paths as dashed lines, with an arrowhead at each end that cannot receive.
+/// Draws blocked and slow network paths as dashed lines, with an arrowhead at each end that cannot receive.
 fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
     let (mut cut, mut heads, mut slow) = (Vec::new(), Vec::new(), Vec::new());
     for path in paths {
@@ -59,7 +60,7 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     }
     let gap = (4.0 / layout.radius).min(0.02);
     let arcs: Vec<(f32, f32)> = arcs.iter().map(|(start, end, _)| (start + gap, end - gap)).collect();
-    // Outside the labels.
+    // Draw the brackets far enough from the ring to clear the node labels.
     let radius = layout.radius + layout.node_radius + 33.0;
     let border = |angle: f32, out: f32| layout.center.beside(angle, out);
     let (inner, outer) = (layout.radius * 0.2, layout.radius + layout.node_radius + 35.0);

@@ -1,5 +1,6 @@
-//! The theoretical coverage curve of a strategy, with its formula and assumptions. The formulas come from the
-//! simulator, and intermediate points are the mean of the same models.
+//! Predicts the fraction of nodes that have a write over time for each gossip strategy, and states the
+//! formula and assumptions. The formulas come from the simulator's `theory` module. The points of the curve
+//! are expected values under the same models.
 
 use crate::browser::math::pow;
 use crate::format::{counted, group};
@@ -14,13 +15,13 @@ pub struct TheoryLine {
     pub points: Vec<(u64, f32)>,
     /// A short summary of the prediction.
     pub summary: String,
-    /// The formula and its source.
+    /// A sentence for the user that gives the prediction's formula and its source.
     pub formula: &'static str,
-    /// Assumptions that this run does not meet.
+    /// The assumptions of the prediction that the simulated cluster may not meet.
     pub caveats: Vec<&'static str>,
 }
 
-/// Maximum number of steps; longer curves are truncated.
+/// Maximum number of gossip rounds in a predicted curve. Longer curves are truncated.
 const STEPS_MAX: u32 = 400;
 
 /// Returns the prediction for `nodes` running nodes, or `None` if there is no formula.
@@ -68,7 +69,7 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'sta
     }
 }
 
-/// The assumptions of hop-based predictions.
+/// The caveat shown for predictions that multiply a hop count by the latency.
 const OF_EACH_HOP: &str = "Assumes the median latency on every hop, established links, and one zone.";
 
 fn tree(
@@ -111,8 +112,8 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     let mut informed = 1.0 / n;
     let mut points = vec![(0, informed as f32)];
     for round in 1..=STEPS_MAX {
-        // A node stays uninformed if no informed node pushes to it and, with pull, it contacts no informed
-        // node.
+        // A node still lacks the write after this round if no node pushes it there. If pull is enabled, all
+        // the peers that it contacts must lack the write too.
         let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
         let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;

@@ -1,5 +1,6 @@
-//! Builds frames, table rows and node details from the simulator. Its only side effect is draining pending
-//! updates into the frame. View-specific data is in `view_data`.
+//! Builds the `Frame` that describes the simulated cluster to the UI, including table rows and node details.
+//! The only side effect is that the timeline's unsent updates move into the frame. The data for particular
+//! visualisations is built in `view_data`.
 
 use crate::lab::simulation::missing_write;
 use crate::lab::simulation::run::Run;
@@ -17,22 +18,23 @@ use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
 
-/// Maximum number of highlights per topic, and of other records, in one report.
+/// Maximum number of event log lines per report. `HIGHLIGHTS_MAX` applies to each highlighted topic, and
+/// `PLAIN_MAX` to all other topics together.
 const HIGHLIGHTS_MAX: usize = 200;
 const PLAIN_MAX: usize = 150;
 
 /// Maximum number of messages drawn, to limit clutter.
 pub(crate) const FLIGHTS_MAX: usize = 4_000;
 
-/// The order of [`NodeInternals::believed`].
+/// The member statuses, in the order in which [`NodeInternals::believed`] counts them.
 pub(crate) const STATUSES: [Status; 6] =
     [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
-/// Builds a frame with everything that `look` requests.
+/// Builds a `Frame` of the cluster's current state, with the optional data that `look` requests.
 pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
     let news = std::mem::take(&mut timeline.news);
     let course = (news.branches || news.series).then(|| Box::new(course(timeline)));
-    // A full course already includes the new samples and operations.
+    // `course` contains all samples and operations of the branch, so do not send the new ones twice.
     let (samples, done) = if course.is_some() { Default::default() } else { (news.samples, news.done) };
     let run = &timeline.run;
     let sim = &run.sim;
@@ -111,8 +113,8 @@ fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
     }
 }
 
-/// Formats the newest records in order. Highlights have separate limits, so that messages cannot displace
-/// them.
+/// Formats the newest trace records as event log lines, oldest first. Each highlighted topic has its own
+/// limit, so that frequent message events cannot displace it.
 pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
     let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
     let mut kept: Vec<&TraceRecord> = records
@@ -153,7 +155,7 @@ fn held(sim: &Sim) -> Vec<bool> {
     first.map_or_else(Vec::new, |members| sim.iter().map(|view| members.is_active(view.id)).collect())
 }
 
-/// Returns individually cut paths, followed by slow paths.
+/// Returns the blocked network paths in `cut`, followed by the paths whose latency is overridden.
 fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
     let slow = |(a, b, _): (u32, u32, Latency)| Path { from: a as u16, to: b as u16, state: PathState::Slow };
     let slow = sim.delayed_links().take(PATHS_MAX).map(slow);
@@ -207,7 +209,8 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
     }
 }
 
-/// Returns `count` table rows from `first`, for the latest write.
+/// Returns `count` rows of the node table, starting at node `first`. Each row shows whether the node has the
+/// latest write.
 pub(in crate::lab) fn rows(run: &Run, first: u32, count: u32) -> Vec<Row> {
     rows_of(run, run.sim.latest(), first, count, &suspected(&run.sim))
 }
@@ -228,7 +231,8 @@ fn suspected(sim: &Sim) -> Vec<u32> {
     by
 }
 
-/// Returns the first most suspected node and its count.
+/// Returns the index and value of the highest suspicion count in `by`, or `None` if no node is suspected. The
+/// lowest index wins a tie.
 pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
     let most = by.iter().max().copied().filter(|most| *most > 0)?;
     by.iter().position(|count| *count == most).map(|node| (node as u32, most))

@@ -10,7 +10,7 @@ use rumormill_core::{Engine, Instant, MessageKind, Mode, Status, Store, Strategy
 use rumormill_sim::{InFlight, Sim, Watch};
 use std::cell::OnceCell;
 
-/// A lost payload message.
+/// A lost message of a kind that can carry writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Loss {
     from: u32,
@@ -19,14 +19,14 @@ struct Loss {
     fate: Fate,
 }
 
-/// The latest observed loss for each receiver.
+/// For each node, the most recent lost message that could have carried writes to it.
 #[derive(Clone, Debug, Default)]
 pub struct LossLog {
     losses: Vec<Option<Loss>>,
 }
 
 impl LossLog {
-    /// Records the losses in `records`.
+    /// Updates the log from the lost-message events in `records`.
     pub fn note(&mut self, sim: &Sim, records: &[TraceRecord]) {
         self.losses.resize(sim.nodes() as usize, None);
         for record in records {
@@ -57,7 +57,7 @@ pub fn why(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Ex
     Some(Explanation { reason, because, next })
 }
 
-/// Returns the phrase that follows a lost message's name.
+/// Returns a phrase that explains why a message was lost, to complete a sentence that starts "The message".
 pub(crate) fn lost_how(fate: Fate) -> &'static str {
     match fate {
         Fate::Loss => "was lost to packet loss",
@@ -71,13 +71,13 @@ struct Case<'a> {
     sim: &'a Sim,
     loss_log: &'a LossLog,
     watch: &'a Watch,
-    /// Each node's expected sender, computed lazily.
+    /// For each node, the peer that should forward the write to it. Computed on first use.
     senders: OnceCell<Vec<Option<u32>>>,
     /// The nodes that the write cannot reach, even indirectly.
     cut_off: OnceCell<Vec<u32>>,
 }
 
-/// Maximum number of tree levels searched for the cause.
+/// Maximum number of broadcast tree levels to search upwards for the reason that a write is missing.
 const UP_MAX: u32 = 32;
 
 impl<'a> Case<'a> {
@@ -101,7 +101,7 @@ impl<'a> Case<'a> {
     fn sources(&self) -> impl Iterator<Item = u32> {
         let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
         let flights = self.sim.in_flight().filter(move |flight| is_news(flight) && self.brings(flight));
-        // The write may be queued at a paused or slow node.
+        // A paused or slow node may have the write in its queue of unhandled messages.
         let waiting = self.sim.iter().filter(|view| view.up && (view.paused || !view.delay.is_zero()));
         self.holders().chain(flights.map(|flight| flight.to)).chain(waiting.map(|view| view.index))
     }
@@ -177,7 +177,7 @@ impl<'a> Case<'a> {
         self.upstream(node, up)
     }
 
-    /// Explains why the node's expected sender has not delivered the write.
+    /// Explains why the peer that should forward the write to `node` has not done so.
     fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
         let (name, id) = (self.name(node), self.sim.node(node).id);
         let senders = self.senders.get_or_init(|| senders(self.sim, self.watch.node).unwrap_or_default());
@@ -193,13 +193,15 @@ impl<'a> Case<'a> {
             let (reason, because) = self.reason(parent, up + 1);
             let parent = self.name(parent);
             return match reason {
-                // Report the topmost cause, on which the whole chain is waiting.
+                // Every node on this part of the route waits for the same ancestor, so report only that
+                // ancestor's problem.
                 Reason::Upstream if up > 0 => (Reason::Upstream, because),
                 Reason::Upstream => (
                     Reason::Upstream,
                     format!("The expected sender is {parent}. Further upstream: {because}"),
                 ),
-                // The stopped node may have had the write.
+                // Do not claim that a stopped parent lacks the write, because it may have received it before
+                // stopping.
                 Reason::Down => {
                     (Reason::Upstream, format!("{parent}, which forwards to {name}, is not running."))
                 }
@@ -253,7 +255,8 @@ impl<'a> Case<'a> {
                 let debts =
                     self.holders().filter_map(|holder| Some((holder, self.engine(holder)?.backlog(id)?)));
                 let soonest = debts.filter_map(|(holder, debt)| {
-                    // The token time is on the holder's clock.
+                    // `token_at` is measured on the sender's clock, which may be skewed, so compare it with
+                    // that clock.
                     Some(debt.token_at?.since(self.sim.node(holder).clock))
                 });
                 return match soonest.min() {
@@ -321,8 +324,8 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Returns each node's expected sender for a write by `writer`. Returns `None` for `hybrid` with zones, where
-/// routes depend on the existing links.
+/// Returns, for each node, the peer that should forward a write by `writer` to it. Returns `None` for the
+/// hybrid strategy with zones, where routes depend on the existing links.
 fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
     let engine = sim.node(writer).engine?;
     if engine.config().tuning.strategy != Strategy::Hybrid {

@@ -2,7 +2,7 @@ use super::*;
 use rumormill_core::{Duration, LimiterConfig, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario};
 
-/// A run and its observed losses.
+/// A simulation and the message losses observed in it.
 struct Played {
     sim: Sim,
     loss_log: LossLog,
@@ -200,7 +200,7 @@ fn predicted_sender_is_actual_sender() {
     assert!(named > 10, "{named}");
 }
 
-/// Checks each prediction against the subsequent run.
+/// Checks each predicted delivery of a missing write by letting the simulation continue.
 #[test]
 fn predictions_match_run() {
     let troubles = [

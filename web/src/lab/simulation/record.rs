@@ -1,5 +1,6 @@
-//! Exports a run: its operations, node table, scenario file, and trace with hash. The trace is produced by
-//! replaying the run, because interactive runs do not hash and keep only recent records.
+//! Exports a simulation run: its operations, node table, scenario file, event trace and trace hash. The trace
+//! is produced by replaying the run, because an interactive run computes no hash and keeps only recent
+//! events.
 
 use crate::lab::simulation::frames;
 use crate::lab::simulation::run::Run;
@@ -9,10 +10,11 @@ use crate::replay::file::lines;
 use rumormill_core::{Duration, Instant};
 use rumormill_sim::Scenario;
 
-/// Maximum number of exported records. A longer trace keeps its end and the number omitted.
+/// Maximum number of trace records in an export. A longer trace keeps its last records and states how many
+/// were omitted.
 pub const TRACE_RECORDS_MAX: u32 = 200_000;
 
-/// Events per batch between checks for due actions. It does not affect the result.
+/// The number of events simulated per call while replaying a run. It does not affect the result.
 const BATCH: u32 = 100_000;
 
 /// Exports the current run.
@@ -61,7 +63,7 @@ pub(in crate::lab) fn rerun(
     run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });
     for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
         play(&mut run, *at_us);
-        // An invalid operation was also rejected in the original run.
+        // Ignore errors: an operation that is rejected here was also rejected in the original run.
         let _ = run.perform(operation);
     }
     play(&mut run, to_us);
@@ -110,7 +112,7 @@ mod tests {
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
     }
 
-    /// Parses the output of [`yaml`]. The real parser is covered by the binary's tests.
+    /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.
     fn run_of(text: &str) -> Scenario {
         let mut json = serde_json::Map::new();
         let mut acts = Vec::new();

@@ -7,24 +7,25 @@ use crate::lab::wire::protocol::{Operation, Sample, WRITES_MAX};
 use rumormill_core::Instant;
 use rumormill_sim::{NodeView, Scenario, Sim, Totals};
 
-/// Maximum number of trace records buffered between text reports.
+/// Maximum number of trace records buffered until the UI next requests event log lines.
 pub(in crate::lab) const RECORDS_MAX: u32 = 8_000;
 
-/// The number of completed messages retained; about ten seconds for thirty nodes.
+/// The number of delivered or lost messages retained, which covers about ten seconds for thirty nodes.
 const LANDED_MAX: u32 = 2_000;
 
-/// Maximum number of buffered coverage steps; more than one event batch produces.
+/// Maximum number of buffered chart samples that record a node receiving the latest write. One batch of
+/// simulation events produces fewer than this.
 const STEPS_MAX: u32 = 4_096;
 
 /// Minimum interval between chart samples.
 const SAMPLE_MIN_US: u64 = 20;
 
-/// A position in a run. It includes the event count because events can share a timestamp.
+/// A position in a simulation run. Time alone is ambiguous, because several events can share a timestamp.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::lab) struct Moment {
-    /// Microseconds since the start.
+    /// Simulated microseconds since the run started.
     pub(in crate::lab) us: u64,
-    /// Events handled since the start.
+    /// The number of events handled since the run started.
     pub(in crate::lab) events: u64,
 }
 
@@ -36,7 +37,7 @@ pub(in crate::lab) struct Run {
     pub(in crate::lab) groups: Vec<u8>,
     /// Whether each node has left gracefully.
     pub(in crate::lab) left: Vec<bool>,
-    /// The number of log entries applied.
+    /// The number of entries of the timeline's operation log that have been applied.
     pub(in crate::lab) done: usize,
     sample_every_us: u64,
     pub(in crate::lab) next_sample_us: u64,
@@ -85,7 +86,8 @@ impl Run {
         self.sim.next_at().is_none_or(|next| next > self.sim.now())
     }
 
-    /// Advances to `us`, handling at most `events_max` events.
+    /// Advances the simulation to the time `us`, handling at most `events_max` events. Returns the number
+    /// handled.
     pub(in crate::lab) fn run_until(&mut self, us: u64, events_max: u32) -> u32 {
         self.sim.run_until(Instant::from_micros(us), events_max)
     }
@@ -117,12 +119,13 @@ impl Run {
         self.reading()
     }
 
-    /// Takes an unscheduled chart sample.
+    /// Returns a chart sample of the current state, without changing when the next regular sample is due.
     pub(in crate::lab) fn reading(&self) -> Sample {
         point(self.sim.now(), self.sim.informed(), self.sim.up(), &self.sim.totals())
     }
 
-    /// Takes the samples at which another node received the latest write, with their positions.
+    /// Drains the chart samples that were taken each time a node received the latest write. Each comes with
+    /// its position in the run.
     pub(in crate::lab) fn take_steps(&mut self) -> impl Iterator<Item = (Moment, Sample)> + use<> {
         self.sim.take_steps().into_iter().map(|step| {
             let moment = Moment { us: step.at.as_micros(), events: step.totals.events };
@@ -139,9 +142,10 @@ impl Run {
         age_us.map_or(self.sample_every_us, |age_us| (age_us / 32).clamp(SAMPLE_MIN_US, self.sample_every_us))
     }
 
-    /// Estimates a snapshot's size in bytes, excluding nodes shared with `beside`. It counts nodes, store
-    /// entries, links and messages. The constants derive from native measurements with a thousand nodes (4.8
-    /// KB, 3 KB and 1 KB), where pointers are twice as wide.
+    /// Estimates the size in bytes of a snapshot of this run, excluding nodes whose memory is shared with
+    /// `beside`. It counts nodes, store entries, links and messages. The constants are scaled down from
+    /// measurements of a native build with a thousand nodes (4.8 KB, 3 KB and 1 KB), because pointers in
+    /// wasm32 are half as wide.
     pub(in crate::lab) fn weight_bytes(&self, beside: Option<&Self>) -> u64 {
         let node =
             |view: NodeView<'_>| 3_500 + 1_500 * view.engine.map_or(0, |engine| engine.state().len() as u64);
@@ -165,7 +169,7 @@ fn point(at: Instant, informed: u32, up: u32, totals: &Totals) -> Sample {
     }
 }
 
-/// Returns a sampling interval that resolves both the latency and the gossip interval.
+/// Returns a chart sampling interval that is short compared with both the latency and the gossip interval.
 fn sample_every_us(scenario: &Scenario) -> u64 {
     let latency_us = scenario.network.latency.median().as_micros();
     let interval_us = scenario.tuning.interval_us.as_micros();

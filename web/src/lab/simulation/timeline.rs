@@ -1,7 +1,8 @@
-//! A run's history: branches, their operation logs, and snapshots from which any time can be reached by
-//! deterministic replay. The caller decides when a tick ends.
+//! The history of a simulation run. It consists of branches (alternative histories), their operation logs,
+//! and snapshots from which any time can be reached by deterministic replay. The caller limits how long each
+//! call may simulate.
 //!
-//! Applying an operation in the past forks the run, and the old branch keeps its later history.
+//! Applying an operation in the past starts a new branch, and the old branch keeps its later history.
 
 use crate::lab::simulation::run::{Moment, Run};
 use crate::lab::wire::operation::{is_write, name};
@@ -10,29 +11,29 @@ use crate::lab::wire::series::Series;
 use rumormill_core::{TraceRecord, sort::sort_by};
 use rumormill_sim::Scenario;
 
-/// Events between snapshots. A seek replays half as many on average.
+/// The number of simulation events between snapshots. On average, a seek replays half as many.
 const SPACING_EVENTS: u64 = 1_000;
 
-/// The snapshot budget if device memory is unknown, sized for a small computer. It is measured by
-/// [`Run::weight_bytes`], which counts shared data once.
+/// The memory budget for snapshots if the device's memory is unknown, sized for a small computer. Usage is
+/// estimated by [`Run::weight_bytes`], which counts shared data once.
 const KEPT_BYTES: u64 = 240_000_000;
 
-/// The maximum snapshot budget, at which seeks are fast enough.
+/// The upper limit of the memory budget for snapshots. Seeking is fast enough with this much.
 const KEPT_BYTES_MAX: u64 = 720_000_000;
 
-/// Snapshots can use the device's memory divided by this.
+/// Snapshots can use at most `1 / KEPT_PART` of the device's memory.
 const KEPT_PART: u64 = 12;
 
-/// Minimum number of snapshots, regardless of size.
+/// Minimum number of snapshots kept, even if they exceed the memory budget.
 const KEPT_MIN: usize = 3;
 
-/// Maximum number of branches, to keep the time bar readable.
+/// Maximum number of branches in a run's history, so that their buttons in the time bar stay readable.
 const BRANCHES_MAX: usize = 24;
 
-/// Events handled between clock checks.
+/// The number of simulation events handled between checks of the real-time budget.
 const BATCH: u32 = 64;
 
-/// The name of the initial branch.
+/// The display name of the run's original history, before any fork.
 const FIRST_NAME: &str = "first run";
 
 /// An operation in a branch's log.
@@ -40,7 +41,7 @@ const FIRST_NAME: &str = "first run";
 struct Entry {
     at_us: u64,
     operation: Operation,
-    /// Whether it came from the user rather than the script.
+    /// Whether the user applied the operation, as opposed to the script that the run started with.
     by_hand: bool,
 }
 
@@ -50,7 +51,7 @@ struct BranchState {
     parent: Option<usize>,
     /// The point at which the branch diverges from its parent.
     from: Moment,
-    /// The latest point played.
+    /// The furthest point that playback has reached on this branch.
     end: Moment,
     /// All operations since the start of the run, sorted by time.
     log: Vec<Entry>,
@@ -61,7 +62,7 @@ struct BranchState {
 struct Snapshot {
     branch: usize,
     moment: Moment,
-    /// The size in addition to the previous snapshot.
+    /// The estimated size in bytes, excluding data shared with the previous snapshot.
     weight_bytes: u64,
     run: Run,
 }
@@ -72,15 +73,16 @@ pub(in crate::lab) struct PendingUpdates {
     pub(in crate::lab) samples: Vec<Sample>,
     pub(in crate::lab) done: Vec<(u64, Operation)>,
     pub(in crate::lab) refused: Option<String>,
-    /// The time from which records are resent.
+    /// The time of the earliest snapshot restored since the last report. The events after it are sent to the
+    /// UI again.
     pub(in crate::lab) turned_us: Option<u64>,
     /// Whether the branch list or the current branch changed.
     pub(in crate::lab) branches: bool,
-    /// Whether the chart data now belongs to another branch.
+    /// Whether the current branch changed, so that the UI must replace its chart data.
     pub(in crate::lab) series: bool,
 }
 
-/// Returns the snapshot budget for a device with `memory_bytes` of memory.
+/// Returns how many bytes snapshots may use on a device with `memory_bytes` of memory.
 pub(in crate::lab) fn snapshot_budget(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.map_or(KEPT_BYTES, |bytes| (bytes / KEPT_PART).min(KEPT_BYTES_MAX))
 }
@@ -95,7 +97,7 @@ pub(in crate::lab) struct Timeline {
     current: usize,
     /// Snapshots, sorted by branch and then by position.
     snapshots: Vec<Snapshot>,
-    /// The snapshot budget.
+    /// The memory budget for snapshots, in bytes.
     room_bytes: u64,
     /// The event count of the last snapshot that was discarded for lack of space.
     unkept: u64,
@@ -137,25 +139,26 @@ impl Timeline {
         })
     }
 
-    /// Sets the snapshot budget. Zero disables backward seeking.
+    /// Sets the memory budget for snapshots. Zero disables backward seeking.
     pub(in crate::lab) fn with_room(mut self, bytes: u64) -> Self {
         self.room_bytes = bytes;
         self
     }
 
-    /// Takes the initial snapshot on first use, so that read-only queries do not wait for it.
+    /// Takes the initial snapshot if there is none yet. It is deferred until the run first changes, so that
+    /// read-only queries do not wait for it.
     fn begin(&mut self) {
         if self.snapshots.is_empty() && self.room_bytes > 0 {
             self.keep();
         }
     }
 
-    /// Returns the latest time played on the current branch.
+    /// Returns the furthest time that playback has reached on the current branch of the history.
     pub(in crate::lab) fn end_us(&self) -> u64 {
         self.line().end.us
     }
 
-    /// Returns the current branch.
+    /// Returns the index of the branch that is being played.
     pub(in crate::lab) fn current(&self) -> u32 {
         self.current as u32
     }
@@ -187,8 +190,8 @@ impl Timeline {
         records
     }
 
-    /// Advances towards `to_us` until `events_max` or `is_over` stops it. Returns `true` if it reached
-    /// `to_us`.
+    /// Advances towards `to_us`, stopping early after `events_max` events or when `is_over` returns `true`.
+    /// Returns `true` if the simulation reached `to_us`.
     pub(in crate::lab) fn advance(
         &mut self,
         to_us: u64,
@@ -246,12 +249,14 @@ impl Timeline {
         }
     }
 
-    /// Seeks within the current branch until `is_over` stops it. Returns `true` if it reached `to_us`.
+    /// Moves to `to_us` on the current branch, stopping early if `is_over` returns `true`. Returns `true` if
+    /// the simulation reached `to_us`.
     pub(in crate::lab) fn seek(&mut self, to_us: u64, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         let now = self.run.moment();
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
-            // Continue from the current position unless a snapshot is closer.
+            // Restore the snapshot only to go backwards, or if it is closer to the target than the current
+            // position.
             if to_us < now.us || self.snapshots[at].moment > now {
                 self.restore(at);
             }
@@ -277,7 +282,8 @@ impl Timeline {
         }
         let now = self.run.moment();
         if is_past {
-            // The operation itself counts as one event.
+            // The simulator counted the operation as an event. Subtract it, so that the branch starts just
+            // before the operation.
             let from = Moment { us: now.us, events: now.events - 1 };
             let display_name = |node| self.run.sim.node(node).id.to_string();
             self.branch_off(name(&operation, &display_name), from);
@@ -304,7 +310,7 @@ impl Timeline {
         }
     }
 
-    /// Starts an identical branch at the current position.
+    /// Starts a new branch of the history from the current state, without applying an operation.
     pub(in crate::lab) fn fork(&mut self) {
         self.begin();
         self.news.refused = None;
@@ -339,7 +345,8 @@ impl Timeline {
         self.line().log.get(self.run.done).map(|entry| entry.at_us)
     }
 
-    /// Applies the next log entry. An invalid operation is rejected again on each replay.
+    /// Applies the next operation in the branch's log. Invalid operations stay in the log, and are rejected
+    /// again on each replay.
     fn do_next(&mut self) {
         let Some(entry) = self.line().log.get(self.run.done) else { return };
         let operation = entry.operation.clone();
@@ -360,7 +367,8 @@ impl Timeline {
         self.run.done += 1;
         let now = self.run.moment();
         if now > self.line().end {
-            // Sample before the write, so that its immediate sends count towards its cost.
+            // Record the counters from before the write, so that the messages that it sent immediately count
+            // towards its traffic.
             if is_write(&operation) {
                 self.note(before);
             }
@@ -386,7 +394,8 @@ impl Timeline {
         }
     }
 
-    /// Records the coverage steps that are beyond the part already played.
+    /// Adds a chart sample for each node that has received the latest write. Samples from a part of the
+    /// branch that is being replayed are skipped, because the chart already has them.
     fn note_steps(&mut self) {
         for (moment, sample) in self.run.take_steps() {
             if moment > self.line().end {
@@ -423,7 +432,8 @@ impl Timeline {
         (self.news.samples, self.news.done) = (Vec::new(), Vec::new());
     }
 
-    /// Returns the latest snapshot in the current branch's ancestry that satisfies `will_do`.
+    /// Returns the index of the latest snapshot whose position satisfies `will_do`. It searches the current
+    /// branch, and each ancestor branch up to the fork.
     fn snapshot_before(&self, will_do: impl Fn(Moment) -> bool) -> Option<usize> {
         let mut best: Option<usize> = None;
         let mut branch = self.current;
@@ -448,7 +458,8 @@ impl Timeline {
         self.records.clear();
         let turned_us = self.news.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
         self.news.turned_us = Some(turned_us);
-        // A parent's snapshot refers to the parent's log, which is identical up to the fork.
+        // The snapshot may belong to a parent branch. Its index into the operation log is still valid,
+        // because both logs are identical up to the fork.
     }
 
     fn keep_if_due(&mut self) {
@@ -458,14 +469,16 @@ impl Timeline {
         let now = self.run.moment();
         let last =
             self.snapshot_before(|moment| moment <= now).map_or(0, |at| self.snapshots[at].moment.events);
-        // Do not immediately retake a snapshot that was just discarded.
+        // Count from the last discarded snapshot too. Otherwise a snapshot that does not fit would be taken
+        // and discarded repeatedly.
         let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
             self.keep();
         }
     }
 
-    /// Takes a snapshot. Pending trace records are moved out first, so that it excludes them.
+    /// Takes a snapshot. Pending trace records are first moved out of the simulator, so that the snapshot
+    /// does not copy them.
     fn keep(&mut self) {
         let records = self.run.sim.take_trace();
         self.run.loss_log.note(&self.run.sim, &records);
@@ -503,8 +516,8 @@ impl Timeline {
         }
     }
 
-    /// Recomputes the size of snapshots whose predecessor may have changed: those in `of` and the first of
-    /// each branch.
+    /// Recomputes the sizes of the snapshots at the indices in `of`, and of the first snapshot of each
+    /// branch. A size excludes data shared with the preceding snapshot, which may have changed for these.
     fn weigh(&mut self, of: &[usize]) {
         for at in 0..self.snapshots.len() {
             let before = self.before(at);
@@ -535,8 +548,8 @@ impl Timeline {
         self.snapshots.iter().map(|snapshot| snapshot.weight_bytes).sum()
     }
 
-    /// Returns the snapshot with the smallest resulting gap relative to its distance from the current
-    /// position. The initial snapshot is excluded.
+    /// Returns the index of the best snapshot to discard. It prefers one whose removal leaves a small gap and
+    /// that is far from the current position. The initial snapshot is never chosen.
     fn least_useful(&self) -> Option<usize> {
         let here = self.run.moment().events;
         let far = self.line().end.events.max(here) * 2 + SPACING_EVENTS;

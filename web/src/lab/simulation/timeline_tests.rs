@@ -52,7 +52,7 @@ fn seek_reproduces_played_state() {
     assert!(timeline.kept().0 > 3, "{:?}", timeline.kept());
     for at in [0, 39, 12, 13, 5, 1, 6, 2, 30, 8, 7] {
         seek(&mut timeline, stops[at]);
-        // Manual operations at the target time are applied by the seek.
+        // Seeking also applies the user's operations that are logged at exactly the target time.
         assert_eq!(fingerprint(&timeline), played[at], "after {} s", at + 1);
     }
     assert_eq!(timeline.branches().len(), 1, "seeking does not fork");
@@ -95,7 +95,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     play(&mut timeline, 8_000_000);
     let second = fingerprint(&timeline);
     assert_ne!(first.0, second.0);
-    // The fork keeps the script but not later manual operations.
+    // The new branch keeps the scripted operations, but not those that the user applied after the fork point.
     let log: Vec<u64> = timeline.log().iter().map(|(at_us, _)| *at_us).collect();
     assert_eq!(log, [500_000, 2_000_000, 4_000_000]);
 
@@ -103,7 +103,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     assert_eq!(fingerprint(&timeline), first, "the old branch is unchanged");
     assert!(timeline.switch(1, || false));
     assert_eq!(fingerprint(&timeline), second);
-    // Fork the fork and revisit its start.
+    // Create a branch from the second branch, then return to the point at which it starts.
     seek(&mut timeline, 3_000_000);
     let before = fingerprint(&timeline);
     timeline.fork();
@@ -167,7 +167,7 @@ fn snapshot_budget_follows_device_memory() {
 #[test]
 fn discarded_snapshot_is_not_retaken_repeatedly() {
     let mut timeline = timeline(300, vec![]).with_room(1);
-    // Use small batches, each of which could trigger a snapshot.
+    // Advance in many small steps, because each step is an opportunity to take a snapshot.
     for tick in 1..=2_000 {
         play(&mut timeline, tick * 10_000);
     }

@@ -1,4 +1,5 @@
-//! Read-only queries for view-specific data: links, matrices, recent messages and message details.
+//! Read-only simulator queries for particular visualisations: links, matrices, recent messages and message
+//! details.
 
 use crate::lab::wire::protocol::{
     CARRIED_SHOWN_MAX, Flight, Hop, MATRIX_NODES_MAX, Matrix, MatrixCell, MessageLine, MessageRef,
@@ -7,7 +8,8 @@ use crate::lab::wire::protocol::{
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
 
-/// Returns the requested write if it is still tracked, otherwise the latest.
+/// Returns the propagation record of the write that `look` selects. If that write is no longer tracked,
+/// returns the record of the latest write.
 pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &ReportOptions) -> Option<&'a Watch> {
     let asked = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
     asked.or_else(|| sim.latest())
@@ -29,7 +31,7 @@ pub(in crate::lab) fn writes(sim: &Sim) -> Vec<WriteLine> {
 pub(in crate::lab) fn flight(flight: &InFlight) -> Flight {
     let travels_us = flight.arrives_at.since(flight.sent_at).as_micros();
     Flight {
-        // The Lab's clusters have far fewer than 65,536 nodes.
+        // The casts cannot truncate, because the Lab's clusters have far fewer than 65,536 nodes.
         from: flight.from as u16,
         to: flight.to as u16,
         sent_us: flight.sent_at.as_micros(),
@@ -40,7 +42,7 @@ pub(in crate::lab) fn flight(flight: &InFlight) -> Flight {
     }
 }
 
-/// Returns the recent messages between nodes that have lanes.
+/// Returns the recently delivered or lost messages between the nodes shown in the sequence diagram.
 pub(in crate::lab) fn landed(sim: &Sim, look: &ReportOptions) -> Vec<Flight> {
     let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
     let since_us = sim.now().as_micros().saturating_sub(*window_us);
@@ -85,7 +87,7 @@ fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
     first.into_iter().map(|learned| Some(learned?.from)).collect()
 }
 
-/// Returns the sender and receiver of each push link.
+/// Returns a (sender, receiver) pair for each link over which a node pushes writes.
 pub(super) fn links(sim: &Sim) -> Vec<(u32, u32)> {
     let mut links = Vec::new();
     for view in sim.iter() {
@@ -95,7 +97,8 @@ pub(super) fn links(sim: &Sim) -> Vec<(u32, u32)> {
     links
 }
 
-/// Returns the engines for the matrix rows that start at `first`.
+/// Returns the engine of each node in the matrix view, starting at node `first`. A stopped node yields
+/// `None`.
 fn rows(sim: &Sim, first: u32) -> impl Iterator<Item = Option<&Engine<Store>>> {
     (first..first.saturating_add(MATRIX_NODES_MAX).min(sim.nodes())).map(|node| sim.node(node).engine)
 }
@@ -138,7 +141,8 @@ pub(in crate::lab) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
     watch.path(node).into_iter().map(hop).filter(|hop| hop.from != hop.to).collect()
 }
 
-/// Returns the details of an in-flight message, or the retained data of a completed one.
+/// Returns the details of a message. For a delivered or lost message, only the data that the simulator still
+/// retains is included.
 pub(in crate::lab) fn message(sim: &Sim, asked: MessageRef) -> Option<MessageLine> {
     let is_asked = |flight: &InFlight| match asked {
         MessageRef::Id(id) => flight.id == id,

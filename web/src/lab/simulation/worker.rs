@@ -7,18 +7,19 @@ use crate::lab::simulation::timeline::{Timeline, snapshot_budget};
 use crate::lab::wire::protocol::{Command, Frame, Report, ReportOptions};
 use rumormill_sim::trace_hash_of;
 
-/// Maximum number of events per tick.
+/// Maximum number of simulation events handled for one `Advance` command.
 const EVENTS_MAX: u32 = 50_000;
 
-/// Time budget per tick, so that large clusters still produce frames regularly.
+/// The real-time budget for one `Advance` command, so that the display updates regularly even for large
+/// clusters.
 const TICK_MS: f64 = 12.0;
 
-/// Time budget per seek. It is larger because nothing is animated during a seek.
+/// The real-time budget for one seek command. It exceeds `TICK_MS` because nothing is animated during a seek.
 const SEEK_MS: f64 = 40.0;
 
 pub struct SimWorker {
     clock: Box<dyn Fn() -> f64>,
-    /// The snapshot budget.
+    /// The memory budget for simulation snapshots, in bytes.
     room_bytes: u64,
     timeline: Option<Timeline>,
 }
@@ -30,12 +31,12 @@ impl std::fmt::Debug for SimWorker {
 }
 
 impl SimWorker {
-    /// Creates a machine without a run. `clock` returns real time in milliseconds.
+    /// Creates a worker with no simulation running. `clock` returns real time in milliseconds.
     pub fn new(clock: impl Fn() -> f64 + 'static) -> Self {
         Self { clock: Box::new(clock), room_bytes: snapshot_budget(None), timeline: None }
     }
 
-    /// Sets the snapshot budget from the device's memory, if known.
+    /// Sets the memory budget for simulation snapshots from the device's memory, if known.
     pub fn on_device(mut self, memory_bytes: Option<u64>) -> Self {
         self.room_bytes = snapshot_budget(memory_bytes);
         self

@@ -4,7 +4,7 @@ use crate::lab::wire::protocol::{NodeState, Operation, decode, encode};
 use rumormill_sim::Scenario;
 use std::cell::Cell;
 
-/// Returns a machine with a frozen clock, so that only the event limit ends a tick.
+/// Returns a worker whose real-time clock is frozen, so that only the event limit can cut a command short.
 fn machine() -> SimWorker {
     SimWorker::new(|| 0.0)
 }

@@ -4,17 +4,17 @@ use rumormill_core::{Engine, Instant, NodeId, Status, Store};
 use rumormill_sim::{NodeView, Sim};
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of lines per list.
+/// Maximum number of pending probes, and separately of suspicions, that the node inspector lists.
 pub const LINES_MAX: usize = 12;
 
-/// Maximum number of names listed per status.
+/// Maximum number of node names listed in each `StatusGroup`.
 pub const NAMES_MAX: usize = 8;
 
 /// Why a node lacks a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explanation {
     pub reason: Reason,
-    /// The reason as a sentence.
+    /// A sentence that tells the user why the node lacks the write.
     pub because: String,
     /// A sentence that describes how the write will arrive.
     pub next: String,
@@ -28,14 +28,14 @@ pub enum Reason {
     NoHolder,
     /// The write is in flight to the node.
     InFlightToNode,
-    /// All holders are on the other side of a cut.
+    /// A network partition separates the node from all nodes that have the write.
     Cut,
-    /// A holder is throttled.
+    /// A node has queued the write for this node, but is rate limited.
     Throttled,
     Lost,
-    /// The expected sender has no link to the node yet.
+    /// The peer that should forward the write has no link to the node yet.
     NoLink,
-    /// The expected sender also lacks the write.
+    /// The peer that should forward the write has not received it either.
     Upstream,
     /// The node has a processing delay.
     Slow,
@@ -46,17 +46,17 @@ pub enum Reason {
 /// A node's timers, by its own clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timers {
-    /// Time until the next round.
+    /// Microseconds until the node's next gossip round.
     pub round_us: u64,
     /// The probe timeout multiplier, which rises if the node considers itself slow. The normal value is 1.
     pub timeout_factor: u32,
     /// Pending probes, oldest first; at most [`LINES_MAX`].
     pub probes: Vec<ProbeLine>,
-    /// The number of pending probes omitted.
+    /// The number of pending probes that did not fit in `probes`.
     pub probes_omitted: u32,
     /// Suspicions, earliest deadline first; at most [`LINES_MAX`].
     pub suspicions: Vec<SuspicionLine>,
-    /// The number of suspicions omitted.
+    /// The number of suspicions that did not fit in `suspicions`.
     pub suspicions_omitted: u32,
 }
 
@@ -76,18 +76,18 @@ pub struct ProbeLine {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspicionLine {
     pub id: NodeId,
-    /// Time left to refute the suspicion.
+    /// Microseconds that the member has left to refute the suspicion.
     pub left_us: u64,
-    /// The number of confirmations.
+    /// The number of other nodes that have confirmed the suspicion.
     pub confirmations: u32,
 }
 
 /// A group of nodes that see a member with the same status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusGroup {
-    /// The status; `None` if they do not know the member.
+    /// The status that these nodes report for the member; `None` if they do not know the member.
     pub status: Option<Status>,
-    /// The size of the group.
+    /// The number of nodes in the group.
     pub count: u32,
     /// The first names in the group; at most [`NAMES_MAX`].
     pub who: Vec<NodeId>,
@@ -124,7 +124,7 @@ pub(in crate::lab) fn timers(engine: &Engine<Store>, now: Instant) -> Timers {
     }
 }
 
-/// Returns the running nodes' views of a node.
+/// Groups the other running nodes by the membership status that they report for the node in `view`.
 pub(in crate::lab) fn peer_views(sim: &Sim, view: &NodeView<'_>) -> Vec<StatusGroup> {
     let believers = sim.iter().filter(|other| other.index != view.index);
     counted(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
@@ -147,7 +147,7 @@ pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Stat
     peer_views
 }
 
-/// Truncates `lines` to the limit and returns the number removed.
+/// Truncates `lines` to `LINES_MAX` items and returns the number removed.
 fn cut<T>(lines: &mut Vec<T>) -> u32 {
     let unseen = lines.len().saturating_sub(LINES_MAX) as u32;
     lines.truncate(LINES_MAX);

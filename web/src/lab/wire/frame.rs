@@ -1,4 +1,5 @@
-//! The frame types that the worker sends to the UI. Times are microseconds of simulated time.
+//! Frames: the descriptions of the cluster at one time that the worker sends to the UI for display. Times are
+//! microseconds of simulated time.
 
 use crate::draw::nodes::WriteState;
 use crate::lab::wire::diagnostics::{Explanation, StatusGroup, Timers};
@@ -9,12 +10,12 @@ use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
 use serde::{Deserialize, Serialize};
 
-/// A node's drawn state.
+/// The state that determines how a node is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// The actual state.
+    /// The node's actual state, which may differ from its status in other nodes' member lists.
     pub state: NodeState,
-    /// Whether the node has the requested write.
+    /// Whether the node has the write that the UI highlights.
     pub news: WriteState,
 }
 
@@ -24,9 +25,9 @@ pub enum NodeState {
     Alive,
     /// Running, but has not received anything from another member yet.
     Joining,
-    /// Crashed.
+    /// The node has crashed.
     Down,
-    /// Left gracefully.
+    /// The node has left the cluster gracefully.
     Left,
     /// The process is suspended.
     Paused,
@@ -58,10 +59,10 @@ pub struct Flight {
     pub to: u16,
     pub sent_us: u64,
     pub travels_us: u32,
-    /// Whether the message can carry state.
+    /// Whether this kind of message can carry writes.
     pub payload: bool,
     pub lost: bool,
-    /// An ID that is unique within the run.
+    /// The message's ID, which is unique within the simulation run.
     pub id: u64,
 }
 
@@ -70,93 +71,95 @@ pub struct Flight {
 pub struct Frame {
     pub run: u32,
     pub now_us: u64,
-    /// The time of the next event.
+    /// The simulated time of the next scheduled event, if any.
     pub next_us: Option<u64>,
-    /// The worker's processing time, in microseconds of real time.
+    /// How long the worker took to produce this frame, in microseconds of real time.
     pub took_us: u32,
     /// Node states by index.
     pub marks: Vec<Mark>,
-    /// Which nodes the first running node considers active, which determines the tree. Empty if unknown.
+    /// For each node, whether the first running node considers it an active member. The broadcast tree is
+    /// drawn from this list. Empty if unknown.
     pub held: Vec<bool>,
     /// Each node's partition group; empty without a partition.
     pub groups: Vec<u8>,
-    /// Individually cut paths and slow paths; at most [`PATHS_MAX`](crate::lab::wire::paths::PATHS_MAX) of
-    /// each.
+    /// The network paths between pairs of nodes that are blocked or slow; at most
+    /// [`PATHS_MAX`](crate::lab::wire::paths::PATHS_MAX) of each kind.
     pub paths: Vec<Path>,
     /// Messages in flight, oldest first.
     pub flights: Vec<Flight>,
-    /// The number of in-flight messages omitted because of the drawing limit.
+    /// The number of in-flight messages omitted from `flights` because there are too many to draw.
     pub flights_unseen: u32,
-    /// Delivered and lost messages, if lanes were requested.
+    /// Recently delivered or lost messages. Empty unless the UI requested data for the sequence diagram.
     pub landed: Vec<Flight>,
-    /// Messages that arrived before this time are not retained.
+    /// The time from which `landed` is complete. Messages that arrived earlier have been discarded.
     pub landed_from_us: u64,
     /// The propagation of the latest write.
     pub spread: Spread,
-    /// Chart samples since the last frame.
+    /// The chart samples taken since the previous frame was sent.
     pub samples: Vec<Sample>,
-    /// Operations since the last frame, with their times.
+    /// The operations applied to the cluster since the previous frame, with their times.
     pub done: Vec<(u64, Operation)>,
-    /// Why the requested operation was rejected.
+    /// The error message, if an operation that the user requested was rejected.
     pub refused: Option<String>,
-    /// The latest time played on the current branch.
+    /// The furthest time that playback has reached on the current branch of the run's history.
     pub end_us: u64,
-    /// After a seek, the time from which events are resent.
+    /// After a seek, the time of the snapshot that the worker restored. The worker sends the events after
+    /// that time again.
     pub turned_us: Option<u64>,
-    /// The branches, if the list or the current branch changed.
+    /// The branches of the run's history. Present only if the list or the current branch changed.
     pub course: Option<Box<BranchData>>,
-    /// Text data, if requested.
+    /// The data for the text panels, if the UI requested it.
     pub text: Option<Box<Text>>,
 }
 
-/// A run's branches and the current branch's data.
+/// The branches (alternative histories) of a simulation run, and the current branch's chart data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct BranchData {
-    /// All branches in creation order.
+    /// All alternative histories of the run, in creation order.
     pub branches: Vec<Branch>,
-    /// The current branch.
+    /// The index in `branches` of the branch that is being played.
     pub current: u32,
-    /// The branch's chart samples, replacing all earlier ones.
+    /// All chart samples of the current branch. They replace the samples that the UI has stored.
     pub samples: Vec<Sample>,
-    /// The branch's operations, replacing all earlier ones.
+    /// The current branch's operations and their times. They replace the operations that the UI has stored.
     pub done: Vec<(u64, Operation)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
-    /// The name, derived from the operation that created the branch.
+    /// The branch's display name, derived from the operation that created it.
     pub name: String,
-    /// The parent branch; `None` for the first.
+    /// The index of the branch from which this one was forked; `None` for the run's original history.
     pub parent: Option<u32>,
-    /// The time at which it diverges from its parent.
+    /// The simulated time at which this branch diverges from its parent.
     pub from_us: u64,
-    /// The latest time played.
+    /// The furthest simulated time that playback has reached on this branch.
     pub end_us: u64,
 }
 
 /// The propagation of the latest write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
-    /// The time of the write, if any.
+    /// The simulated time of the latest write; `None` if nothing has been written.
     pub since_us: Option<u64>,
-    /// The writer.
+    /// The index of the node that made the latest write.
     pub origin: u32,
-    /// The number of running nodes that have the write.
+    /// The number of running nodes that have the latest write.
     pub informed: u32,
     pub up: u32,
-    /// The time of the last receipt, once all running nodes have the write.
+    /// The time at which the last running node received the latest write; `None` until all have it.
     pub complete_us: Option<u64>,
-    /// The maximum number of hops to any node.
+    /// The maximum number of hops that the latest write took to reach a node.
     pub hops: u32,
     /// Whether all running nodes have the same state.
     pub converged: bool,
-    /// Whether a payload message is in flight or pending.
+    /// Whether any message that carries writes is in flight or waiting to be sent.
     pub owed: bool,
-    /// Whether the strategy runs anti-entropy repair.
+    /// Whether the gossip strategy includes anti-entropy repair.
     pub repairs: bool,
     /// Whether the network is partitioned.
     pub cut: bool,
-    /// The number of additional paths cut in one or both directions.
+    /// The number of node pairs whose path is individually blocked in one or both directions.
     pub paths_cut: u32,
 }
 
@@ -166,73 +169,73 @@ impl Spread {
     }
 }
 
-/// A chart sample.
+/// The cluster's write coverage and traffic counters at one time, for plotting in the chart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     pub at_us: u64,
     /// The number of running nodes that have the latest write.
     pub informed: u32,
     pub up: u32,
-    /// Messages sent since the start.
+    /// The number of messages sent since the run started.
     pub messages: u64,
-    /// The number of those messages that can carry state.
+    /// The number of messages sent since the run started whose kind can carry writes.
     pub payload: u64,
-    /// Bytes sent since the start.
+    /// The number of bytes sent since the run started.
     pub bytes: u64,
-    /// Payload messages delivered since the start.
+    /// The number of messages delivered since the run started whose kind can carry writes.
     pub arrived: u64,
 }
 
-/// The textual part of a frame.
+/// The data for the text panels and tables, which the UI requests less often than animation data.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Text {
-    /// Counters since the start.
+    /// The cluster's traffic and event counters since the run started.
     pub totals: Totals,
-    /// Events since the last text, oldest first.
+    /// The event log lines produced since the previous `Text` was sent, oldest first.
     pub lines: Vec<Line>,
-    /// The inspected node.
+    /// The details of the node that the user has selected, if any.
     pub node: Option<Box<Detail>>,
-    /// The visible table rows.
+    /// The rows on the visible page of the node table.
     pub rows: Vec<Row>,
-    /// The tracked writes, newest first.
+    /// The recent writes whose propagation is tracked, newest first.
     pub writes: Vec<WriteLine>,
-    /// View-specific data.
+    /// The additional data that the selected visualisation needs, such as a matrix.
     pub shown: ViewData,
     /// The most suspected node, if any, and the number of nodes that suspect it.
     pub suspect: Option<(NodeId, u32)>,
-    /// The inspected message, if available.
+    /// The details of the message that the user has selected, if they are still available.
     pub message: Option<Box<MessageLine>>,
 }
 
-/// View-specific data.
+/// The additional data that a particular visualisation needs, in response to a `ViewRequest`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewData {
     #[default]
     Nothing,
-    /// Pairs of sender and receiver.
+    /// The links over which nodes push writes, as pairs of sender and receiver indices.
     Links(Vec<(u32, u32)>),
     /// The sender from which each node received the write: itself for the writer, `None` if it lacks the
     /// write.
     Propagation(Vec<Option<u32>>),
-    /// Each node's view of the other nodes.
+    /// The membership matrix: each row contains the statuses that one node reports for the members.
     Beliefs(Matrix),
     /// Which writes each node has, in the order of [`Text::writes`].
     Writes(Matrix),
-    /// When each lane's node received the write.
+    /// For each node in the sequence diagram, the time at which it received the highlighted write.
     Lanes(Vec<Option<u64>>),
 }
 
-/// Cells in row-major order.
+/// A table with one row per node and one column per member or write. Cells are in row-major order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Matrix {
-    /// The node of the first row.
+    /// The index of the node that the first row describes.
     pub first: u32,
     /// The number of cells per row.
     pub columns: u32,
     pub cells: Vec<MatrixCell>,
 }
 
-/// A node's knowledge of a member or write.
+/// One matrix cell: the information that the row's node has about the column's member or write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MatrixCell {
     /// The node is not running.
@@ -243,17 +246,18 @@ pub enum MatrixCell {
     Yes,
     /// The recording does not show whether the node has the write.
     Unrecorded,
-    /// The member's status in the node's view.
+    /// The member's status in the node's member list.
     Status(Status),
 }
 
-/// A write and its coverage.
+/// A summary of a write, including how many nodes have received it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteLine {
     /// The write's number in the run, starting at 1.
     pub number: u64,
     pub at_us: u64,
-    /// The writer, or the first known holder.
+    /// The index of the writer. If a recording omits the writer, this is the first node known to have the
+    /// write.
     pub node: u32,
     /// Whether the write's origin and time are known.
     pub is_recorded: bool,
@@ -265,16 +269,16 @@ pub struct WriteLine {
 /// The details of a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MessageLine {
-    /// The endpoints and timing.
+    /// The message's sender, receiver, send time and transit time.
     pub flight: Flight,
     pub kind: MessageKind,
     pub cause: Cause,
-    /// The sender's sequence number.
+    /// The sequence number that the sender assigned to this message.
     pub number: u64,
     pub bytes: u32,
     /// The key and value of each contained write; at most [`CARRIED_SHOWN_MAX`].
     pub carried: Vec<(String, String)>,
-    /// The total number of writes, including unlisted and superseded ones.
+    /// The number of writes in the message, including superseded writes and those omitted from `carried`.
     pub writes: u32,
     /// The drop reason, if the message was lost.
     pub fate: Option<Fate>,
@@ -285,29 +289,29 @@ pub const CARRIED_SHOWN_MAX: usize = 12;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
-    /// Messages sent.
+    /// The number of messages that all nodes have sent.
     pub messages: u64,
-    /// The number of those messages that can carry state.
+    /// The number of sent messages whose kind can carry writes.
     pub payload: u64,
-    /// Bytes sent.
+    /// The number of bytes that all nodes have sent.
     pub bytes: u64,
     pub lost: u64,
     /// Sends deferred by rate limiters.
     pub throttled: u64,
-    /// Events handled.
+    /// The number of simulation events handled.
     pub events: u64,
 }
 
-/// Traffic since a write.
+/// The cluster's total traffic since a write was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// Whether the counts end at the write's completion rather than now.
+    /// Whether the write has reached all running nodes. If so, the counts end at that time instead of now.
     pub is_whole: bool,
-    /// Messages of all kinds.
+    /// The number of messages of all kinds sent since the write.
     pub messages: u64,
-    /// The number of those messages that can carry state.
+    /// The number of messages sent since the write whose kind can carry writes.
     pub payload: u64,
-    /// Bytes in all messages.
+    /// The total size in bytes of the messages sent since the write.
     pub bytes: u64,
 }
 
@@ -319,18 +323,19 @@ pub struct Row {
     pub state: NodeState,
     /// Whether the node has the latest write.
     pub news: WriteState,
-    /// The number of running nodes that suspect it.
+    /// The number of running nodes that suspect this node.
     pub suspected_by: u32,
-    /// Whether the node's internal state is known. If not, the following fields are meaningless.
+    /// Whether the node's internal state is known. If not, `keys`, `active`, `links`, `sent` and `throttled`
+    /// are meaningless.
     pub has_internals: bool,
-    /// Entries in its store.
+    /// The number of entries in the node's store.
     pub keys: u32,
-    /// The number of active members in its view.
+    /// The number of members that the node considers active.
     pub active: u32,
     pub links: u32,
-    /// Messages sent in the current generation.
+    /// The number of messages that the node has sent since it last started.
     pub sent: u64,
-    /// Sends deferred by its rate limiter.
+    /// The number of sends that the node's rate limiter has deferred.
     pub throttled: u64,
 }
 
@@ -339,77 +344,77 @@ pub struct Row {
 pub struct Detail {
     pub node: u32,
     pub id: NodeId,
-    /// The current generation.
+    /// The node's generation, which increases each time it restarts.
     pub generation: Generation,
     pub state: NodeState,
-    /// The partition group.
+    /// The side of the network partition that the node is on; `None` without a partition.
     pub group: Option<u8>,
-    /// Process, clock and path faults.
+    /// The faults injected into the node's process, clock and network paths.
     pub trouble: NodeFaults,
-    /// The time and hop count of its receipt of the latest write.
+    /// The time at which the node received the latest write, and the number of hops that the write took.
     pub learned: Option<(u64, u32)>,
     /// The hops that delivered the write, in order; empty if the node lacks it.
     pub path: Vec<Hop>,
     /// Why the node lacks the write, if it does.
     pub why: Option<Explanation>,
-    /// The internal state, while the node is running.
+    /// The node's store, member list and counters; `None` if the node is not running.
     pub inside: Option<NodeInternals>,
-    /// Other nodes' views of this node.
+    /// The other nodes, grouped by the membership status that they report for this node.
     pub peer_views: Vec<StatusGroup>,
 }
 
-/// A message that delivered a write.
+/// One step of a write's route: a message that delivered the write from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hop {
     pub from: u32,
     pub to: u32,
-    /// The arrival time.
+    /// The simulated time at which the message reached node `to`, in microseconds.
     pub at_us: u64,
-    /// The message's kind and cause.
+    /// The kind of the message and the reason that it was sent, if known.
     pub by: Option<(MessageKind, Cause)>,
 }
 
 /// A running node's internal state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeInternals {
-    /// The number of writes seen.
+    /// The number of writes that the node's store has seen.
     pub version: u64,
-    /// The hash of the writes seen.
+    /// A hash of the writes that the node's store has seen.
     pub hash: u64,
-    /// Entries, sorted by key.
+    /// The first entries of the node's store, sorted by key.
     pub entries: Vec<EntryLine>,
-    /// The number of entries omitted.
+    /// The number of store entries that did not fit in `entries`.
     pub entries_unseen: u32,
     /// At most [`MEMBERS_SHOWN_MAX`] members: those that are not alive first, then by name.
     pub members: Vec<MemberLine>,
-    /// Member counts for alive, joining, suspect, down, leaving and left.
+    /// The number of members that the node considers alive, joining, suspect, down, leaving and left.
     pub believed: [u32; 6],
-    /// Each node's status in this node's view, by index; `None` if unknown.
+    /// Each node's status in this node's member list, by node index; `None` for an unknown node.
     pub beliefs: Vec<Option<Status>>,
-    /// The current rate limit.
+    /// The configuration of the node's rate limiter.
     pub limiter: LimiterConfig,
-    /// Remaining tokens; `None` without a limit.
+    /// The tokens left in the node's rate limiter; `None` without a limit.
     pub tokens: Option<u32>,
-    /// Sends deferred by the rate limiter.
+    /// The number of sends that the node's rate limiter has deferred.
     pub throttled: u64,
-    /// The number of members with pending updates.
+    /// The number of members for which the node has queued updates.
     pub owed: u32,
     /// Peers with an established link.
     pub linked: Vec<u32>,
-    /// Rounds started.
+    /// The number of gossip rounds that the node has started.
     pub rounds: u64,
-    /// Pending timers; not available in recordings.
+    /// The node's gossip round, probe and suspicion timers. Recordings do not contain them.
     pub timers: Option<Timers>,
-    /// Messages sent and received.
+    /// The number of messages that the node has sent and received, in that order.
     pub messages: [u64; 2],
-    /// Bytes sent and received.
+    /// The number of bytes that the node has sent and received, in that order.
     pub bytes: [u64; 2],
 }
 
-/// Maximum number of members listed per node.
+/// Maximum number of members that the node inspector lists.
 pub const MEMBERS_SHOWN_MAX: usize = 200;
 
-/// Maximum number of entries listed per node.
+/// Maximum number of store entries that the node inspector lists.
 pub const ENTRIES_SHOWN_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -417,21 +422,21 @@ pub struct EntryLine {
     pub key: String,
     pub is_counter: bool,
     pub value: String,
-    /// The writer of a register.
+    /// The node that wrote the value, if the entry is a last-writer-wins register.
     pub author: Option<NodeId>,
 }
 
-/// A member in one node's view.
+/// An entry in one node's member list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberLine {
-    /// The node's index, if it belongs to the run.
+    /// The member's node index, if it is one of the simulated or recorded nodes.
     pub node: Option<u32>,
     pub id: NodeId,
-    /// The observed status.
+    /// The status that the inspected node reports for this member.
     pub status: Status,
     /// The member's incarnation number.
     pub incarnation: Incarnation,
     pub linked: bool,
-    /// How long a response has been outstanding.
+    /// How long the inspected node has been waiting for a response from this member, in microseconds.
     pub silent_us: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! The data types exchanged between the UI and the worker.
+//! The data types exchanged between the Lab's UI and the web worker that runs the simulation.
 
 pub mod operation;
 pub mod frame;

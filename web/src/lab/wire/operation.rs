@@ -4,7 +4,8 @@ use rumormill_core::{Duration, Tuning};
 use rumormill_sim::{Act, Latency, Network};
 use serde::{Deserialize, Serialize};
 
-/// An external operation on the cluster. Append new variants, because stored links encode the variant index.
+/// A write, fault or settings change that the user or a script applies to the simulated cluster. Append new
+/// variants, because shared Lab URLs encode the variant index.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Operation {
     /// Sets a register on a node. The value is parsed as JSON if possible, otherwise used as a string.
@@ -17,7 +18,7 @@ pub enum Operation {
     Put {
         node: u32,
         key: String,
-        /// The value, as for [`Operation::Write`].
+        /// The value to write. It is parsed as JSON if possible, and otherwise used as a string.
         value: String,
     },
     /// Adds to a counter on a node.
@@ -59,7 +60,7 @@ pub enum Operation {
     /// Blocks messages in one direction between two nodes.
     CutOneWay {
         from: u32,
-        /// The receiver.
+        /// The node that no longer receives messages from `from`.
         to: u32,
     },
     /// Overrides the latency between two nodes.
@@ -85,17 +86,19 @@ pub enum Operation {
     },
     /// Assigns the nodes to zones.
     Zones {
-        /// The zone sizes, starting at the first node. Remaining nodes form an additional zone.
+        /// The number of nodes in each zone. Zones are filled in node order, and any remaining nodes form an
+        /// additional zone.
         sizes: Vec<u32>,
         /// The latency between zones in microseconds.
         latency_us: u64,
     },
-    /// Moves a node away from all others.
+    /// Adds latency between a node and all other nodes, as if it had moved further away.
     Move {
         node: u32,
         /// The extra latency in each direction, in microseconds; 0 moves the node back.
         away_us: u64,
-        /// The drawn direction from its zone, in degrees clockwise from the right.
+        /// The direction in which the node is drawn from its zone's centre, in degrees clockwise from the
+        /// right.
         degrees: i16,
     },
 }
@@ -152,7 +155,8 @@ pub(in crate::lab) fn to_sim_action(operation: &Operation, groups: &[u8]) -> Act
     }
 }
 
-/// Returns a short label for chart marks and branch names.
+/// Returns a short label for `operation`, such as "crash n07". It labels the operation in the chart, and
+/// names the alternative history that starts if the operation is applied in the past.
 pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> String {
     let of = |what: &str, node: u32| [what, " ", &display_name(node)].concat();
     match operation {
@@ -207,7 +211,7 @@ pub fn is_write(operation: &Operation) -> bool {
     )
 }
 
-/// Returns the nodes of each group, ordered by group number.
+/// Converts a list of each node's partition group into a list of each group's nodes.
 pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
     let count = groups.iter().max().map_or(0, |last| usize::from(*last) + 1);
     let mut parts = vec![Vec::new(); count];
@@ -217,8 +221,9 @@ pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
     parts
 }
 
-/// Splits each group by membership in `nodes`. Groups are numbered by their first node, so the numbering is
-/// canonical.
+/// Splits each partition group into the nodes that are in `nodes` and those that are not, and returns each
+/// node's new group. Groups are numbered in order of their first node, so equal partitions have equal
+/// numbering.
 pub(crate) fn split(groups: &[u8], count: u32, nodes: &[u32]) -> Result<Vec<u8>, String> {
     let mut inside = vec![false; count as usize];
     for &node in nodes {

@@ -1,10 +1,10 @@
-//! Types and descriptions for cut or slow paths, slow processes and clock skew.
+//! Types and descriptions for injected faults: blocked or slow network paths, slow processes and clock skew.
 
 use crate::format::{group, seconds};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of cut paths per frame, and separately of slow paths.
+/// Maximum number of blocked network paths, and separately of slow ones, in one report to the UI.
 pub const PATHS_MAX: usize = 200;
 
 /// Maximum number of names in a list of affected peers.
@@ -13,28 +13,28 @@ const LISTED_MAX: usize = 8;
 /// A faulty path between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Path {
-    /// One endpoint. For a one-way cut, it is the blocked sender.
+    /// The node at one end of the path. If only one direction is blocked, this is the sender.
     pub from: u16,
     pub to: u16,
     pub state: PathState,
 }
 
-/// The fault on a path.
+/// The kind of fault on the network path between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PathState {
     /// Messages from `from` to `to` are dropped; the reverse direction works.
     CutOneWay,
     Cut,
-    /// The path has its own latency.
+    /// The path's latency overrides the network's default latency.
     Slow,
 }
 
-/// The path symbols used in the view.
+/// The network fault symbols that the cluster diagram currently uses, and that its legend must explain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathSymbols {
     pub cut: bool,
     pub slow: bool,
-    /// The symbol for nodes in another partition group.
+    /// Whether the diagram circles the nodes that a partition has separated from the first group.
     pub parts: bool,
 }
 
@@ -45,14 +45,15 @@ impl PathSymbols {
     }
 }
 
-/// Merges directed cuts into paths, returning a two-way cut once.
+/// Converts blocked (sender, receiver) pairs to paths. Two nodes that are blocked in both directions produce
+/// a single path.
 pub(crate) fn cut_paths(
     ways: impl Iterator<Item = (u32, u32)>,
     is_cut: impl Fn(u32, u32) -> bool,
 ) -> impl Iterator<Item = Path> {
     ways.filter_map(move |(from, to)| {
         let state = if is_cut(to, from) { PathState::Cut } else { PathState::CutOneWay };
-        // The node count is below 65,536.
+        // The casts cannot truncate, because the node count is below 65,536.
         (state == PathState::CutOneWay || from < to).then_some(Path {
             from: from as u16,
             to: to as u16,
@@ -72,7 +73,7 @@ pub struct NodeFaults {
     pub cut_to: NameList,
     /// Peers from which this node cannot receive.
     pub cut_from: NameList,
-    /// Peers whose path has its own latency.
+    /// Peers for which the latency to and from this node has been overridden.
     pub delayed: NameList,
 }
 
@@ -84,7 +85,7 @@ pub struct NameList {
 }
 
 impl NameList {
-    /// Keeps the first names and counts the rest.
+    /// Keeps the first `LISTED_MAX` names in `nodes` and counts the rest.
     pub(crate) fn of(nodes: impl Iterator<Item = NodeId>) -> Self {
         let mut few = Self::default();
         for node in nodes {
@@ -126,7 +127,7 @@ impl NodeFaults {
     }
 }
 
-/// Formats the number of cut paths.
+/// Formats a number of blocked network paths, as in "2 paths blocked".
 pub fn paths_cut_words(count: u32) -> String {
     if count == 1 {
         "1 path blocked".to_owned()

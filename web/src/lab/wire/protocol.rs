@@ -1,5 +1,5 @@
-//! The protocol between the UI and the worker: each command receives one report, encoded with postcard. Times
-//! are microseconds of simulated time. Frames are defined in `frame`.
+//! The protocol between the UI and the simulation worker. The worker responds to each `Command` with one
+//! `Report`, and both are encoded with postcard. Times are microseconds of simulated time.
 
 pub use crate::lab::wire::frame::*;
 pub use crate::lab::wire::operation::Operation;
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub now_us: u64,
-    /// The current branch's operations, including future ones.
+    /// The timed operations in the run's current history, including those after `now_us`.
     pub log: Vec<(u64, Operation)>,
-    /// A row for every node.
+    /// The rows of the node table, one for every node.
     pub rows: Vec<Row>,
     /// The run up to now as a scenario file, without the leading comments.
     pub scenario: String,
@@ -22,7 +22,7 @@ pub struct Record {
 /// The result of replaying a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replayed {
-    /// The trace hash.
+    /// A hash of all events in the replayed run. Identical runs have the same hash.
     pub hash: u64,
     /// The trace as JSON Lines with a header, if requested.
     pub lines: String,
@@ -31,9 +31,10 @@ pub struct Replayed {
 /// A command from the UI to the worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Starts a run, replacing the previous one.
+    /// Starts a simulation run, replacing the previous one.
     Start {
-        /// The run number, echoed in each frame.
+        /// A number that identifies this run. The worker returns it in each `Frame`, so that the UI can
+        /// ignore frames of earlier runs.
         run: u32,
         /// Nodes, tuning, network and seed. The scenario's actions are not serialised.
         #[serde(with = "bare")]
@@ -44,54 +45,58 @@ pub enum Command {
         goes_back: bool,
         look: ReportOptions,
     },
-    /// Advances towards `to_us` for at most one tick.
+    /// Advances the simulation towards `to_us`. The worker stops early if it exceeds its time or event
+    /// budget.
     Advance {
-        /// The target time.
+        /// The simulated time to reach, in microseconds.
         to_us: u64,
         look: ReportOptions,
     },
-    /// Handles the next event.
+    /// Advances the simulation by one event.
     Step {
         look: ReportOptions,
     },
-    /// Goes back by one event.
+    /// Rewinds the simulation by one event.
     StepBack {
         look: ReportOptions,
     },
-    /// Seeks within the current branch. If one tick is not enough, [`Command::Advance`] continues.
+    /// Jumps to `to_us` in the run's current history. If the worker exceeds its time budget first, the UI
+    /// continues with [`Command::Advance`].
     Seek {
         to_us: u64,
         look: ReportOptions,
     },
-    /// Starts an identical branch at the current position.
+    /// Starts a new branch (an alternative history) from the current state, without applying an operation.
     Fork {
         look: ReportOptions,
     },
-    /// Switches to another branch, at the same time if it extends that far.
+    /// Switches to another branch of the run's history. The simulated time stays the same unless that branch
+    /// ends earlier.
     Switch {
         branch: u32,
         look: ReportOptions,
     },
-    /// Applies operations now. Doing so in the past starts a branch.
+    /// Applies operations at the current simulated time. If the run has been rewound, this starts a new
+    /// branch of its history.
     Do {
-        /// The operations, in order.
+        /// The operations to apply, in order.
         operations: Vec<Operation>,
         look: ReportOptions,
     },
-    /// Releases spare memory while the Lab is hidden.
+    /// Discards most simulation snapshots to release memory while the Lab is hidden.
     Rest {
         look: ReportOptions,
     },
     ReportOptions(ReportOptions),
     /// Runs a named scenario, independently of the current run, and reports its trace hash.
     TraceHash {
-        /// The request ID.
+        /// An ID that the worker returns with the hash, so that the caller can match the response.
         id: u32,
         name: String,
     },
     /// Opens a recording, replacing the previous one.
     Open {
-        /// The recording's number, echoed in each frame.
+        /// A number that identifies this recording. The worker returns it in each `Frame`.
         run: u32,
         name: String,
         bytes: Vec<u8>,
@@ -100,10 +105,10 @@ pub enum Command {
     Record,
     /// Replays a run up to `to_us`, independently of the current run.
     Rerun {
-        /// As for [`Command::Start`].
+        /// The nodes, tuning, network and seed of the run. The scenario's actions are not serialised.
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
-        /// Timed operations.
+        /// The operations to apply, each with its simulated time in microseconds.
         script: Vec<(u64, Operation)>,
         to_us: u64,
         /// Whether to return the trace in addition to its hash.
@@ -118,11 +123,11 @@ pub struct ReportOptions {
     pub text: bool,
     /// The inspected node.
     pub node: Option<u32>,
-    /// The first visible row and the row count.
+    /// The index of the first visible row of the node table, and the number of visible rows.
     pub rows: Option<(u32, u32)>,
-    /// The write by which nodes are coloured. If absent or no longer tracked, the latest is used.
+    /// The number of the write to highlight. If it is `None` or no longer tracked, the latest write is used.
     pub write: Option<u64>,
-    /// The view-specific data to include.
+    /// The additional data that the selected visualisation needs.
     pub view: ViewRequest,
     /// The inspected message.
     pub message: Option<MessageRef>,
@@ -131,54 +136,57 @@ pub struct ReportOptions {
 /// Identifies a message in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageRef {
-    /// By [`Flight::id`].
+    /// Identifies the message by its [`Flight::id`].
     Id(u64),
-    /// By sender and sequence number, as in events.
+    /// Identifies the message by its sender and sequence number, as trace events do.
     Number(u32, u64),
 }
 
-/// A request for view-specific data.
+/// A request for the additional data that a particular visualisation needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewRequest {
     #[default]
     Nothing,
-    /// Each node's push targets.
+    /// Requests the peers to which each node pushes writes.
     Links,
-    /// The sender from which each node received the write.
+    /// Requests the peer from which each node received the highlighted write.
     Propagation,
-    /// The membership matrix, starting at this node.
+    /// Requests the membership matrix. The value is the index of the node in the first row.
     Beliefs(u32),
-    /// The matrix of recent writes, starting at this node.
+    /// Requests a matrix of which nodes have which recent writes. The value is the index of the node in the
+    /// first row.
     Writes(u32),
-    /// Messages between these nodes within this many microseconds before now.
+    /// Requests the sequence diagram's messages. The values are the nodes shown and the length of the time
+    /// window in microseconds, which ends now.
     Lanes(Vec<u32>, u64),
 }
 
-/// Maximum number of matrix rows and columns.
+/// Maximum number of rows, and of columns, in the matrix view.
 pub const MATRIX_NODES_MAX: u32 = 100;
 
-/// The number of recent writes that are tracked.
+/// The number of recent writes whose propagation is tracked.
 pub const WRITES_MAX: u32 = 8;
 
 /// A response from the worker to the UI.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Report {
-    /// The current state.
+    /// The cluster's state after the command was executed.
     Frame(Box<Frame>),
-    /// The run failed to start, and the previous one remains.
+    /// The new run failed to start for the given reason. The previous run is unchanged.
     NotStarted(String),
-    /// There is no run yet.
+    /// No simulation run has been started yet.
     Idle,
     /// The response to [`Command::TraceHash`].
     TraceHash {
-        /// The request ID.
+        /// The `id` of the command that requested the hash.
         id: u32,
-        /// The hash or an error.
+        /// The hash of the scenario's trace, or an error message.
         hash: Result<u64, String>,
     },
     /// The response to [`Command::Open`].
     Opened {
-        /// The command's number, because the UI may have sent another file since.
+        /// The `run` number of the `Open` command. It identifies the file, because the UI may have sent
+        /// another one since.
         run: u32,
         /// The recording's summary, or the file name and error. On error, the previous recording stays open.
         opened: Result<Box<RecordingSummary>, (String, String)>,
@@ -207,8 +215,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     postcard::from_bytes(bytes).map_err(|error| error.to_string())
 }
 
-/// Serialises a scenario without its actions. Their JSON values are not supported by postcard, and decoding
-/// them would enlarge the worker considerably.
+/// Serialises a scenario without its actions. Actions contain JSON values, which postcard does not support,
+/// and the code to decode them would make the worker's binary considerably larger.
 mod bare {
     use super::Scenario;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};

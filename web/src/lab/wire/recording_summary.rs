@@ -7,24 +7,26 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingSummary {
     pub name: String,
-    /// The recording's origin; empty if the file does not state it.
+    /// A description of what was recorded, such as "the Lab, 50 nodes, seed 42"; empty if the file has none.
     pub of: String,
-    /// The initial position: just before the last write for long live recordings.
+    /// The time at which playback opens, in microseconds. For a long recording of real nodes, it is just
+    /// before the last write.
     pub opens_us: u64,
     pub names: Vec<NodeId>,
-    /// The number of nodes that have their own records.
+    /// The number of nodes whose own trace events are in the recording.
     pub own: u32,
     pub records: u64,
-    /// The number of messages with both ends recorded.
+    /// The number of messages that were recorded by both the sender and the receiver.
     pub messages: u64,
-    /// The duration in microseconds.
+    /// The recording's duration in microseconds.
     pub span_us: u64,
-    /// The round length in microseconds.
+    /// The length of a gossip round in microseconds.
     pub round_us: u64,
     /// For wall-clock recordings, the Unix time of the first record in microseconds. Other times are relative
     /// to it.
     pub first_us: Option<u64>,
-    /// Whether it comes from real nodes, which have separate clocks and do not always trace messages.
+    /// Whether the recording comes from real nodes, which have separate clocks and do not always trace
+    /// messages.
     pub is_live: bool,
     /// One sentence for each kind of missing or unreadable data.
     pub gaps: Vec<String>,

@@ -1,4 +1,4 @@
-//! Chart data: a run's samples, thinned to display resolution, and its operations.
+//! The data of the time bar's chart: a run's samples, reduced to display resolution, and its operations.
 
 use crate::lab::wire::operation::is_write;
 use crate::lab::wire::protocol::{Operation, Sample};
@@ -10,17 +10,18 @@ const SAMPLES_MAX: usize = 4_096;
 /// Maximum number of operations kept, excluding setting changes.
 const OPERATIONS_MAX: usize = 500;
 
-/// Samples and operations, oldest first.
+/// The data that the time bar's chart plots: samples and applied operations, oldest first.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Series {
     samples: Vec<Sample>,
     operations: Vec<(u64, Operation)>,
-    /// Whether to keep every sample at which the coverage changes.
+    /// Whether downsampling keeps every sample at which the number of nodes with the latest write changes.
     keeps_steps: bool,
 }
 
 impl Series {
-    /// Creates a series that keeps every coverage step, for runs with few writes.
+    /// Creates a series that never drops a sample at which the number of nodes with the latest write changes.
+    /// It is intended for runs with few writes.
     pub fn with_steps() -> Self {
         Self { keeps_steps: true, ..Self::default() }
     }
@@ -37,7 +38,8 @@ impl Series {
         }
     }
 
-    /// Drops every second sample, except the newest and those that delimit the cost of a write.
+    /// Drops every second sample, but keeps the newest. It also keeps the samples at which a write starts and
+    /// finishes propagating, because their difference gives the traffic for that write.
     fn thin(&mut self) {
         let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
         let (count, mut at, mut informed, mut written_us) = (self.samples.len(), 0, 0, None);
@@ -53,8 +55,8 @@ impl Series {
         });
     }
 
-    /// Drops the oldest excess operations. Setting changes are kept because the current settings derive from
-    /// them; they are made manually, so they are few.
+    /// Drops the oldest operations beyond `OPERATIONS_MAX`. Setting changes are always kept, because the
+    /// current settings are computed from them. There are few of them, because the user makes them by hand.
     fn forget_operations(&mut self) {
         let passing = self.operations.iter().filter(|(_, operation)| !sets(operation)).count();
         let mut too_many = passing.saturating_sub(OPERATIONS_MAX);
@@ -67,7 +69,7 @@ impl Series {
         }
     }
 
-    /// Returns the data up to `us`.
+    /// Returns a copy with only the samples and operations up to the time `us`.
     #[must_use]
     pub fn until(&self, us: u64) -> Self {
         let samples = &self.samples[..self.samples.partition_point(|sample| sample.at_us <= us)];
@@ -84,9 +86,11 @@ impl Series {
         &self.operations
     }
 
-    /// Returns the samples at the start and end of an interval. Thinning limits the precision in long runs.
+    /// Returns the samples at the start and end of an interval. The result is less precise in long runs,
+    /// because samples have been dropped.
     pub fn around(&self, from_us: u64, to_us: u64) -> Option<(Sample, Sample)> {
-        // Among samples with the same time, the first precedes any operation at that time.
+        // If several samples have the same time, pick the first, which was taken before any operation at that
+        // time.
         let last = self.samples.len().checked_sub(1)?;
         let before = self.samples.partition_point(|sample| sample.at_us < from_us).min(last);
         let after = self.samples.partition_point(|sample| sample.at_us < to_us).min(last);

@@ -1,5 +1,5 @@
-//! The setup form's values and their conversion to a scenario. Invalid values produce an error that states
-//! the allowed range, and unusual ones produce a note.
+//! The values of the form that configures the simulated cluster, and their conversion to a scenario. Invalid
+//! values produce an error that states the allowed range, and unusual ones produce a note.
 
 use crate::format::group;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INTERVAL_MAX, INTERVAL_MIN};
@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 /// Maximum cluster size that the Lab can simulate and draw interactively.
 pub const NODES_MAX: u32 = 1_000;
 
-/// A numeric setup field. Append new variants, because links encode the variant index.
+/// A numeric field of the setup form. Append new variants, because shared Lab URLs encode the variant index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Field {
     Nodes,
@@ -21,7 +21,8 @@ pub enum Field {
     Arity,
     Interval,
     Tokens,
-    /// Tokens per second, or the window's length.
+    /// The rate limiter's refill: tokens per second for a token bucket, or the window length for a fixed
+    /// window.
     Refill,
     Loss,
     Latency,
@@ -33,11 +34,12 @@ pub enum Field {
 pub struct Spec {
     pub id: &'static str,
     pub label: &'static str,
-    /// The unit; empty for a count.
+    /// The unit shown next to the field, such as "ms"; empty for a plain count.
     pub unit: &'static str,
-    /// The noun that follows the range in errors.
+    /// The word that follows the allowed range in an error message, as in "1 to 1,000 nodes".
     noun: &'static str,
-    /// The factor from typed to stored value. Fractions are allowed if it exceeds 1.
+    /// The factor that converts the entered number to the stored integer. If it exceeds 1, the user can enter
+    /// fractions.
     scale: u32,
     values: RangeInclusive<u64>,
 }
@@ -62,7 +64,7 @@ impl Field {
     }
 }
 
-/// An edit to the form.
+/// A change that the user makes in the setup form.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Edit {
     Type(Field, String),
@@ -85,9 +87,9 @@ pub enum LimiterKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Variation {
     Fixed,
-    /// Uniform within ±50%.
+    /// Latency is uniformly distributed within ±50% of the configured value.
     Even,
-    /// Long-tailed: 1% of messages take more than four times as long.
+    /// Latency has a long tail: 1% of messages take more than four times the median.
     LongTail,
 }
 
@@ -95,18 +97,18 @@ pub enum Variation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
     pub strategy: Strategy,
-    /// The direction of a gossip exchange.
+    /// Whether a gossip exchange pushes, pulls or does both.
     pub mode: Mode,
     pub limiter: LimiterKind,
     pub variation: Variation,
-    /// The text fields, as typed.
+    /// The unparsed text that the user entered in each numeric field.
     pub typed: BTreeMap<Field, String>,
     /// Custom node names, used only while their number matches the node count.
     pub names: Vec<NodeId>,
 }
 
 impl Default for Setup {
-    /// Returns fifty nodes with a latency high enough to watch messages.
+    /// Returns a setup of fifty nodes, with a latency high enough for the user to see messages move.
     fn default() -> Self {
         let typed = [
             (Field::Nodes, "50"),
@@ -145,7 +147,8 @@ impl Setup {
         self
     }
 
-    /// Sets the limiter kind and its default tokens: the engine's for a bucket, or Riak Core's for a window.
+    /// Sets the rate limiter kind, and resets the token count and refill to that kind's defaults. A token
+    /// bucket uses the engine's defaults, and a fixed window uses those of Riak Core.
     #[must_use]
     pub fn with_limiter(self, limiter: LimiterKind) -> Self {
         if self.limiter == limiter {
@@ -230,7 +233,8 @@ impl Setup {
             fanout,
             arity,
             interval_us,
-            // Probe once per round, but allow for a round trip with a margin.
+            // Probe once per gossip round. On a slow network, probe less often, so that a response has ample
+            // time to arrive.
             probe_us: interval_us
                 .max(Duration::from_micros(latency_us.saturating_mul(8)))
                 .clamp(INTERVAL_MIN, INTERVAL_MAX),
@@ -274,7 +278,7 @@ impl Setup {
         }
     }
 
-    /// Returns the field's scaled value, or an error that states the allowed range.
+    /// Parses a field and converts it to its stored unit, or returns an error that states the allowed range.
     pub fn value(&self, field: Field) -> Result<u64, String> {
         let Spec { noun, scale, values, .. } = field.spec(self.limiter);
         let (text, ends) = (self.text(field).trim(), [*values.start(), *values.end()]);
@@ -302,7 +306,7 @@ impl Setup {
 }
 
 fn limiter(kind: LimiterKind, tokens: u32, refill: u64) -> LimiterConfig {
-    // Reserve an eighth for repair, as the engine's default does.
+    // Reserve an eighth of the tokens for anti-entropy repair, as the engine's default configuration does.
     let reserve = tokens / 8;
     match kind {
         LimiterKind::Unlimited => LimiterConfig::Unlimited,
