@@ -16,7 +16,7 @@ use crate::{
 use web_sys::File;
 use yew::prelude::*;
 
-/// Storage key for the theme.
+/// The local storage key under which the selected theme is saved.
 const THEME_KEY: &str = "rumormill.theme";
 
 /// The root component.
@@ -24,18 +24,21 @@ const THEME_KEY: &str = "rumormill.theme";
 pub struct App {
     /// The current route.
     route: Route,
-    /// The last query of each section, in the order of [`Section::ALL`]; `None` until the section is visited.
+    /// The most recent URL query of each section, in the order of [`Section::ALL`]; `None` until the section
+    /// is visited.
     visited: [Option<AttrValue>; 4],
-    /// The file most recently dropped or created by a section.
+    /// The file to open in the Replay section. The user dropped it on the page, or another section created
+    /// it.
     dropped: Option<File>,
     /// Whether a file is being dragged over the page.
     is_dragging: bool,
     /// The node that served the dashboard, if any, as `ws://host:port`.
     own_node: Option<AttrValue>,
-    /// The number of handoffs to the Lab, and the latest one.
+    /// The data that another section most recently passed to the Lab (the simulator), with a counter that
+    /// distinguishes it from earlier data.
     input: Option<(u32, LabInput)>,
     theme: Theme,
-    /// Whether to warn that storage is unavailable.
+    /// Whether to warn that the browser's local storage is unavailable.
     warns_no_storage: bool,
     system_is_dark: bool,
     _hash_listener: crate::browser::Listener,
@@ -43,7 +46,7 @@ pub struct App {
     _drop_listeners: [crate::browser::Listener; 3],
 }
 
-/// Messages handled by the shell.
+/// Messages handled by the root component.
 #[derive(Debug)]
 pub enum Msg {
     /// The URL hash changed.
@@ -52,15 +55,15 @@ pub enum Msg {
     SystemDark(bool),
     /// The theme toggle was pressed.
     NextTheme,
-    /// A section changed its query; `true` adds a history entry.
+    /// A section changed its URL query. If the flag is `true`, the change adds a browser history entry.
     Query(Section, AttrValue, bool),
-    /// A section hands data to the Lab.
+    /// A section passes a cluster or a simulation run to the Lab (the simulator) to open.
     ToLab(LabInput),
     /// A section created a recording to play.
     Play(File),
     /// A file was dragged or dropped.
     Dragged(Dragged),
-    /// The user dismissed the storage warning.
+    /// The user dismissed the warning that local storage is unavailable.
     Unstored,
 }
 
@@ -113,7 +116,7 @@ impl Component for App {
             Msg::NextTheme => {
                 self.theme = self.theme.next();
                 page::set_theme(self.theme.as_str());
-                // If storage is unavailable, the choice lasts for this visit only.
+                // If local storage is unavailable, the selected theme lasts only until the page is reloaded.
                 page::store(THEME_KEY, self.theme.as_str());
             }
         }
@@ -137,7 +140,7 @@ impl Component for App {
                     <nav class="places" aria-label="Sections">
                         { for Section::ALL.into_iter().filter(|it| it.is_main() || self.is_visible(*it)).map(|it| self.tab(it)) }
                     </nav>
-                    // The key remounts the menu on navigation, which closes it.
+                    // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">
                         <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
@@ -176,14 +179,15 @@ impl App {
     fn set_route(&mut self, route: Route, is_step: bool) {
         self.visited[route.section as usize] = Some(route.query.clone().into());
         if self.route.section == route.section && self.route != route {
-            // An iframe shares its history with the embedding page.
+            // An iframe shares its history with the embedding page, so an embedded dashboard adds no history
+            // entries.
             let go = if is_step && !page::is_embedded() { page::set_hash } else { page::replace_hash };
             go(&route.to_string());
             self.route = route;
         }
     }
 
-    /// Opens `file` in Replay.
+    /// Opens `file` in the Replay section.
     fn play(&mut self, file: File) {
         self.dropped = Some(file);
         if !self.is_visible(Section::Replay) {
@@ -191,21 +195,23 @@ impl App {
         }
     }
 
-    /// Navigates to the Lab, which processes the handoff.
+    /// Navigates to the Lab section, which then opens the data in `self.input`.
     fn show_lab(&mut self) {
         let lab = Route::to(Section::Lab, "");
         page::set_hash(&lab.to_string());
-        // Switch immediately, so that the Lab's next query update applies to this route.
+        // Switch sections now instead of waiting for the `hashchange` event. Otherwise the Lab would still
+        // count as hidden, and its next query update would not reach the URL.
         self.go(lab);
     }
 
-    /// Navigates to `hash`. An unknown route opens Live if a node served the dashboard, otherwise the Lab.
+    /// Navigates to the URL hash `hash`. An unknown route opens the Live section if a node served the
+    /// dashboard, and the Lab section otherwise.
     fn navigate(&mut self, hash: &str) {
         let asked = Route::parse(hash);
         let first = if self.own_node.is_some() { Section::Live } else { Section::Lab };
         let is_new = asked.is_none() || self.visited[Section::Live as usize].is_none();
         let mut route = asked.unwrap_or_else(|| Route::to(first, ""));
-        // Live defaults to the node that served the dashboard.
+        // If the URL names no node, the Live section connects to the node that served the dashboard.
         if let Some(own) = self.own_node.as_ref().filter(|_| route.section == Section::Live && is_new) {
             let link = Link::parse(&route.query);
             if link.node.is_none() {
@@ -269,8 +275,10 @@ impl App {
     }
 }
 
-/// Returns `true` if a hidden section keeps its query. Live does not: its query is a request to connect, which
-/// must take effect each time the link is followed.
+/// Returns `true` if `section` keeps its URL query while it is hidden.
+///
+/// The Live section does not. Its query is a request to connect to a node, which must take effect each time
+/// the user follows a link, even if the query is the same as before.
 fn keeps_query(section: Section) -> bool {
     section != Section::Live
 }
@@ -289,7 +297,8 @@ fn mark() -> Html {
     }
 }
 
-/// Moves the focus without following the skip link, whose hash would be parsed as a route.
+/// Handles the "Skip to content" link by focusing the main element. The browser must not follow the link,
+/// because the link's hash would be parsed as a route.
 fn skip(event: MouseEvent) {
     event.prevent_default();
     page::focus("place");

@@ -75,7 +75,7 @@ pub fn age(ms: u64) -> String {
     }
 }
 
-/// Like [`age`], but rounds down.
+/// Formats a duration like [`age`], but rounds down and adds the prefix "at least".
 pub fn at_least(ms: u64) -> String {
     let step_ms = match ms {
         0..10_000 => 100,

@@ -9,7 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::Read;
 
-/// A scenario saved by the Lab, with its link in a comment.
+/// A scenario file saved by the Lab in version 0.1.0. A comment in the file contains the link that reopens
+/// the simulation.
 const SCENARIO: &[u8] = include_bytes!("../../released/0.1.0/scenario.yaml");
 const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz");
 

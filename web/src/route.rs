@@ -5,11 +5,11 @@ use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Section {
-    /// A view of real nodes.
+    /// The section that shows a cluster of real nodes.
     Live,
-    /// A cluster simulated in this tab.
+    /// The section that simulates a cluster in the browser.
     Lab,
-    /// A comparison of strategies on one cluster.
+    /// The section that compares gossip strategies on one simulated cluster.
     Compare,
     Replay,
 }
@@ -18,7 +18,8 @@ impl Section {
     /// All sections, in display order.
     pub const ALL: [Self; 4] = [Self::Live, Self::Lab, Self::Compare, Self::Replay];
 
-    /// Returns `true` if the section always has a tab. The others are reached through links.
+    /// Returns `true` if the section always has a tab in the top bar. The other sections are reached through
+    /// links.
     pub fn is_main(self) -> bool {
         matches!(self, Self::Live | Self::Lab)
     }
@@ -43,7 +44,7 @@ impl Section {
     }
 }
 
-/// A section and its query.
+/// A location in the dashboard: a top-level section and its URL query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     pub section: Section,

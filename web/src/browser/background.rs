@@ -9,7 +9,7 @@ use web_sys::{ErrorEvent, Event, MessageEvent, Worker, WorkerOptions, WorkerType
 /// The `id` of the `link` element that points to the worker script.
 const SCRIPT_ID: &str = "worker";
 
-/// A worker's role, fixed by its first message.
+/// The kind of work that a Web Worker does. The first message sent to the worker selects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
     /// Simulates clusters.
@@ -28,7 +28,8 @@ impl Job {
         [self as u8]
     }
 
-    /// Decodes a first message, or returns `None` if it is invalid.
+    /// Decodes the job from the first message that a worker receives, or returns `None` if the message is
+    /// invalid.
     pub(super) fn from_message(message: &[u8]) -> Option<Self> {
         Self::ALL.into_iter().find(|job| job.message() == message)
     }

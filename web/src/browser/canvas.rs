@@ -46,7 +46,8 @@ impl Canvas {
         self.element.is_connected()
     }
 
-    /// Returns the size at the last fit. Querying the element would force a layout.
+    /// Returns the canvas size as measured by the last call to `fit`. The size is cached, because querying
+    /// the element would force the browser to recompute the page layout.
     pub fn size(&self) -> (f32, f32) {
         self.size
     }
@@ -64,7 +65,7 @@ impl Canvas {
 
     pub fn circle(&self, x: f32, y: f32, radius: f32) {
         self.move_to(x + radius, y);
-        // Fails only for a negative radius.
+        // `arc` fails only for a negative radius.
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), 0.0, std::f64::consts::TAU);
     }
 
@@ -97,7 +98,7 @@ impl Canvas {
         if self.dashed != (dash > 0.0) {
             self.dashed = dash > 0.0;
             let dashes = if self.dashed { Array::of2(&dash.into(), &dash.into()) } else { Array::new() };
-            // Fails only if the argument is not a list of numbers.
+            // `set_line_dash` fails only if its argument is not a list of numbers.
             let _ = self.context.set_line_dash(&dashes);
         }
         self.context.set_global_alpha(f64::from(alpha));
@@ -128,7 +129,8 @@ pub fn place_of(event: &MouseEvent) -> (f32, f32) {
     ((f64::from(event.client_x()) - corner.0) as f32, (f64::from(event.client_y()) - corner.1) as f32)
 }
 
-/// Returns the event's target. The current target is unusable because Yew delegates events to the root.
+/// Returns the element that fired `event`. `currentTarget` cannot be used for this, because Yew attaches all
+/// event listeners to the root element.
 fn element_of(event: &MouseEvent) -> Option<Element> {
     event.target().and_then(|target| target.dyn_into().ok())
 }
@@ -141,8 +143,8 @@ pub struct Resized {
     _on_resolution: Resolution,
 }
 
-/// A listener for resolution changes. Its media query matches one resolution, so it is replaced after each
-/// change.
+/// A replaceable listener for changes of the screen's pixel ratio. A media query can match only one ratio, so
+/// a new listener is installed after each change.
 type Resolution = Rc<RefCell<Option<Listener>>>;
 
 fn watch_resolution(slot: &Resolution, changed: impl Fn() + Clone + 'static) {

@@ -20,7 +20,8 @@ pub fn value(event: &Event) -> String {
     }
 }
 
-/// Submits a text area's form on Enter. If the text has several lines, Ctrl or Meta is also required.
+/// Submits a text area's form when the user presses Enter. If the text has several lines, the user must also
+/// hold Ctrl or Meta.
 pub fn submit_by_enter(event: &KeyboardEvent, has_lines: bool) {
     let is_wanted = event.ctrl_key() || event.meta_key() || !(has_lines || event.shift_key());
     let area = event.target().and_then(|target| target.dyn_into::<HtmlTextAreaElement>().ok());
@@ -30,12 +31,12 @@ pub fn submit_by_enter(event: &KeyboardEvent, has_lines: bool) {
         && !event.is_composing()
     {
         event.prevent_default();
-        // Fails only for a form that is not in the document.
+        // `request_submit` fails only for a form that is not in the document.
         let _ = form.request_submit();
     }
 }
 
-/// Selects the option with this value.
+/// Selects the option of the `<select>` element that has the given value.
 pub fn choose(select: &NodeRef, value: &str) {
     if let Some(select) = select.cast::<HtmlSelectElement>()
         && select.value() != value
@@ -55,7 +56,7 @@ pub fn open_dialog(dialog: &NodeRef) {
     if let Some(dialog) = dialog.cast::<HtmlDialogElement>()
         && !dialog.open()
     {
-        // Fails only for an element that is not in the document.
+        // `show_modal` fails only for an element that is not in the document.
         let _ = dialog.show_modal();
     }
 }

@@ -21,14 +21,16 @@ const KEPT_MS: u32 = 60_000;
 
 /// Downloads `text` as a file. Returns `false` if the browser rejects it.
 pub fn save(name: &str, kind: &str, text: &str) -> bool {
-    // Pass bytes, because with a string the browser would keep two copies.
+    // Build the blob from bytes. Building it from a string would make the browser keep two copies of the
+    // text.
     let parts = Array::of1(&Uint8Array::from(text.as_bytes()));
     let options = BlobPropertyBag::new();
     options.set_type(kind);
     let Ok(blob) = Blob::new_with_u8_array_sequence_and_options(&parts, &options) else { return false };
     let Ok(url) = Url::create_object_url_with_blob(&blob) else { return false };
     let saved = follow(name, &url);
-    // Some browsers prompt for a location and read the file only after the click returns.
+    // Keep the object URL valid for a while. Some browsers first prompt for a download location, and read the
+    // data only afterwards.
     time::later(KEPT_MS, move || drop(Url::revoke_object_url(&url)));
     saved
 }
@@ -38,7 +40,8 @@ pub fn made(name: &str, text: &str) -> Option<File> {
     File::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(text.as_bytes())), name).ok()
 }
 
-/// Downloads the canvases as one PNG, stacked bottom first on the background colour `ground`.
+/// Downloads the canvases as one PNG image. They are drawn over each other in the given order, on the
+/// background colour `ground`.
 pub fn save_picture(name: &str, canvases: &[&NodeRef], ground: &str) -> bool {
     picture(canvases, ground).is_some_and(|url| follow(name, &url))
 }
@@ -73,7 +76,8 @@ fn follow(name: &str, url: &str) -> bool {
 /// access.
 pub fn copy(text: &str, done: impl FnOnce(bool) + 'static) {
     let navigator = window().navigator();
-    // On insecure origins `clipboard` is undefined, despite its binding's type.
+    // On insecure origins `navigator.clipboard` is undefined, although the Rust binding does not return an
+    // `Option`.
     let is_there = js_sys::Reflect::get(&navigator, &"clipboard".into()).is_ok_and(|it| !it.is_undefined());
     if !is_there {
         return done(false);
@@ -101,7 +105,7 @@ impl Reads {
         self.0.get()
     }
 
-    /// Returns `true` if no read has started since `read`.
+    /// Returns `true` if no other file read has started since the one numbered `read`.
     fn is_latest(&self, read: u32) -> bool {
         self.0.get() == read
     }
@@ -154,7 +158,8 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
         let bytes = match JsFuture::from(file.array_buffer()).await {
             Ok(buffer) => {
                 let bytes = Uint8Array::new(&buffer).to_vec();
-                // Pass non-text files through; the parser reports the error.
+                // If the file cannot be decoded as text, keep its bytes unchanged. The caller's parser
+                // reports the error.
                 Ok(read_text(&bytes).map_or(bytes, String::into_bytes))
             }
             Err(_) => Err("Failed to read the file. It may have been moved, or be a directory.".to_owned()),
@@ -170,7 +175,7 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
 pub enum Dragged {
     /// A file is over the page.
     Over,
-    /// The file left the page.
+    /// The user dragged the file out of the page.
     Away,
     /// The file was dropped.
     Dropped(File),
@@ -183,13 +188,14 @@ pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
     [
         Listener::new(&window(), "dragover", move |event| {
             if files_of(&event).is_some() {
-                // Otherwise the browser would navigate to the file.
+                // Without this call, the browser would navigate to the file when it is dropped.
                 event.prevent_default();
                 (over.borrow_mut())(Dragged::Over);
             }
         }),
         Listener::new(&window(), "dragleave", move |event| {
-            // Ignore moves between elements of the page.
+            // `dragleave` also fires when the pointer moves between elements of the page. Ignore those
+            // events.
             if event.dyn_ref::<DragEvent>().is_some_and(|drag| drag.related_target().is_none()) {
                 (away.borrow_mut())(Dragged::Away);
             }

@@ -1,5 +1,6 @@
-//! Exposes `window.rumormill.traceHash(name)` for tests that compare targets. It runs the named scenario in
-//! the worker and resolves to the trace hash as 16 hexadecimal digits. The dashboard itself does not use it.
+//! Exposes `window.rumormill.traceHash(name)` to tests that check that the simulator behaves identically in
+//! WebAssembly and in native builds. The function runs the named scenario in a Web Worker, and resolves to
+//! the hash of its trace as 16 hexadecimal digits. The dashboard itself does not use it.
 
 use super::page::window;
 use js_sys::{Function, Object, Promise, Reflect};
@@ -7,10 +8,10 @@ use rumormill_core::ordered::Map;
 use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 
-/// The property name on `window`.
+/// The name of the property on `window` that contains the `traceHash` function.
 const OBJECT: &str = "rumormill";
 
-/// Provides the hook until dropped.
+/// A guard that keeps `window.rumormill.traceHash` installed until it is dropped.
 #[derive(Debug)]
 pub struct Hook {
     pending: Rc<RefCell<Pending>>,
@@ -24,7 +25,8 @@ struct Pending {
 }
 
 impl Hook {
-    /// Installs the hook. Each request calls `asked` with a request ID and the scenario name.
+    /// Installs `window.rumormill.traceHash`. Each call from JavaScript invokes `asked` with a request ID and
+    /// the scenario name.
     pub fn new(asked: impl Fn(u32, String) + 'static) -> Self {
         let pending = Rc::new(RefCell::new(Pending::default()));
         let pending_then = Rc::clone(&pending);
@@ -40,13 +42,13 @@ impl Hook {
             promise
         });
         let object = Object::new();
-        // Both calls fail only for a frozen object.
+        // `Reflect::set` fails only for a frozen JavaScript object.
         let _ = Reflect::set(&object, &"traceHash".into(), closure.as_ref().unchecked_ref());
         let _ = Reflect::set(&window(), &OBJECT.into(), &object);
         Self { pending, _closure: closure }
     }
 
-    /// Resolves or rejects the request `id`.
+    /// Resolves or rejects the JavaScript promise of the request `id`.
     pub fn answer(&self, id: u32, hash: Result<u64, String>) {
         let Some((resolve, reject)) = self.pending.borrow_mut().promises.remove(&id) else { return };
         let _ = match hash {

@@ -35,7 +35,7 @@ pub fn address_with(hash: &str) -> String {
 
 /// Navigates to `hash`, adding a history entry.
 pub fn set_hash(hash: &str) {
-    // Fails only for a URL that the browser could not have loaded.
+    // `set_hash` fails only for a URL that the browser could not have loaded.
     let _ = window().location().set_hash(hash);
 }
 
@@ -137,10 +137,11 @@ pub fn set_theme(word: &str) {
     }
 }
 
-/// Storage key for the single-key shortcut setting.
+/// The local storage key that records whether single-key keyboard shortcuts are enabled.
 const KEYS_KEY: &str = "rumormill.keys";
 
-/// Root attribute that mirrors the setting, in case storage is unavailable.
+/// The attribute on the root element that records whether single-key shortcuts are enabled. It works even if
+/// local storage is unavailable.
 const KEYS_ATTRIBUTE: &str = "data-keys";
 
 /// Returns `true` if single-key shortcuts are enabled. A choice made during this visit overrides the stored
@@ -157,7 +158,7 @@ pub fn set_single_keys(on: bool) {
     if let Some(root) = window().document().and_then(|document| document.document_element()) {
         let _ = root.set_attribute(KEYS_ATTRIBUTE, word);
     }
-    // If storage is unavailable, the choice lasts for this visit only.
+    // If local storage is unavailable, the setting lasts only until the page is reloaded.
     store(KEYS_KEY, word);
 }
 
@@ -195,12 +196,12 @@ pub struct Key {
     /// Whether Ctrl, Alt or Meta is held, other than to type a character. Such presses are left to the
     /// browser.
     pub with_modifier: bool,
-    /// Whether this is an auto-repeat.
+    /// Whether the event was repeated automatically because the key is held down.
     pub repeated: bool,
-    /// Whether the target is a text or choice control, which consumes all keys. Sliders do not count, because
-    /// their keys do not conflict.
+    /// Whether the focus is in a text field or a `<select>`, which needs all keys for itself. Sliders do not
+    /// count, because their keys do not conflict with the dashboard's shortcuts.
     pub in_field: bool,
-    /// Whether the target is a button or link, which Space and Enter activate.
+    /// Whether the focus is on a button or link, which Space and Enter activate.
     pub on_button: bool,
     /// The `id` of the focused element; empty if it has none.
     pub target_id: String,
@@ -209,7 +210,8 @@ pub struct Key {
 }
 
 impl Key {
-    /// Returns `true` for a character key. These shortcuts can be disabled, for example for speech input.
+    /// Returns `true` if the key types a single character. Users can disable shortcuts on such keys, for
+    /// example because they use speech input.
     pub fn is_sign(&self) -> bool {
         self.name.chars().count() == 1
     }
@@ -244,7 +246,7 @@ fn select(css: &str) -> Option<Element> {
 pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
     Listener::new(&window(), "keydown", move |event| {
         let Some(keyboard) = event.dyn_ref::<KeyboardEvent>() else { return };
-        // Leave keys to an open popover, which the browser closes on Escape.
+        // Ignore shortcuts while a popover is open, so that Escape only closes the popover.
         if select(":popover-open").is_some() {
             return;
         }
@@ -252,7 +254,8 @@ pub fn on_key(mut pressed: impl FnMut(Key) -> bool + 'static) -> Listener {
         let is = |selector: &str| {
             target.as_ref().is_some_and(|target| target.closest(selector).ok().flatten().is_some())
         };
-        // Some layouts type punctuation with AltGr, which Windows reports as Ctrl+Alt.
+        // Some keyboard layouts type punctuation with AltGr, which Windows reports as Ctrl+Alt. Such a press
+        // does not count as using a modifier.
         let types =
             keyboard.alt_key() && matches!(keyboard.key().as_bytes(), [sign] if sign.is_ascii_punctuation());
         let key = Key {
@@ -338,7 +341,7 @@ impl Tabs {
     ) -> Option<Self> {
         let channel = BroadcastChannel::new(name).ok()?;
         let say = |channel: &BroadcastChannel, text: &str| {
-            // Fails only after the channel is closed.
+            // `post_message` fails only after the channel is closed.
             let _ = channel.post_message(&text.into());
         };
         let answering = channel.clone();

@@ -1,4 +1,4 @@
-//! The worker's side of the channel: receives and posts opaque byte messages.
+//! The Web Worker's side of its connection to the main thread: receives and posts opaque byte messages.
 
 use super::Job;
 use js_sys::{Array, Uint8Array};
@@ -13,7 +13,7 @@ pub fn begin(start: impl FnOnce(Job) + 'static) {
     let mut start = Some(start);
     hear(move |bytes| {
         let job = Job::from_message(&bytes).expect("the first message specifies the worker's job");
-        // The job installs its own listener, which replaces this one.
+        // `start` installs the message listener for the job, which replaces this closure.
         start.take().expect("the start handler runs only once")(job);
     });
     scope().post_message(&wasm_bindgen::JsValue::NULL).expect("null is cloneable");

@@ -9,7 +9,8 @@ use web_sys::{
     BinaryType, CloseEvent, MessageEvent, RequestCache, RequestInit, RequestMode, Response, WebSocket,
 };
 
-/// Maximum number of characters kept from a probe response; enough to identify the server.
+/// Maximum number of characters kept from the body of an HTTP response. This is enough to identify the kind
+/// of server.
 const ANSWER_CHARS_MAX: usize = 16_384;
 
 /// A WebSocket event.
@@ -21,11 +22,11 @@ pub enum SocketEvent {
     Text(String),
     /// A binary frame arrived.
     Binary(Vec<u8>),
-    /// The socket closed or failed to open. This is the last event.
+    /// The socket closed or failed to open. No further events follow.
     Closed {
         /// The RFC 6455 close code; 1006 if no close frame was received.
         code: u16,
-        /// The close reason.
+        /// The reason from the WebSocket close frame, or an empty string.
         reason: String,
     },
 }
@@ -91,7 +92,8 @@ impl Socket {
 
     /// Flushes and closes the socket. Browsers allow only the codes 1000 and 3000 to 4999.
     pub fn close(self, code: u16, reason: &str) {
-        // With any other code this fails, and the drop closes the socket without a code.
+        // If the browser rejects `code`, this call fails. Dropping `self` then closes the socket without a
+        // code.
         let _ = self.socket.close_with_code_and_reason(code, reason);
     }
 }
@@ -103,23 +105,24 @@ impl Drop for Socket {
     }
 }
 
-/// The result of an HTTP probe.
+/// The result of an HTTP request that is made to find out why a WebSocket failed to open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Seen {
-    /// No response.
+    /// No server responded.
     Nothing,
     /// A server responded, but CORS hides the response.
     Hidden,
-    /// A readable response.
+    /// A server responded, and the page is allowed to read the response.
     Answer {
         /// The HTTP status.
         status: u16,
-        /// The start of the body.
+        /// The first characters of the response body.
         body: String,
     },
 }
 
-/// Probes an `http://` or `https://` URL. The browser always logs failures to its console.
+/// Requests an `http://` or `https://` URL to find out whether a server responds there. The browser always
+/// logs failed requests to its console.
 pub async fn look_at(url: &str) -> Seen {
     if fetch(url, RequestMode::NoCors).await.is_none() {
         return Seen::Nothing;

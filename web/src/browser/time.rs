@@ -30,7 +30,7 @@ fn window() -> Window {
     js_sys::global().unchecked_into()
 }
 
-/// Returns a random number for new seeds.
+/// Returns a random number, used to choose a new simulation seed.
 pub fn random_u32() -> u32 {
     (js_sys::Math::random() * f64::from(u32::MAX)) as u32
 }
@@ -108,7 +108,7 @@ struct FrameState {
 }
 
 impl Frames {
-    /// Starts at the next repaint.
+    /// Starts calling `frame` before each repaint, beginning with the next one.
     pub fn new(mut frame: impl FnMut(f64) + 'static) -> Self {
         let state = Rc::new(RefCell::new(FrameState::default()));
         let weak = Rc::downgrade(&state);
@@ -136,8 +136,8 @@ impl FrameState {
 
 impl Drop for Frames {
     fn drop(&mut self) {
-        // Fails only if the window is closed. If the callback itself drops this guard, the closure lives
-        // until it returns.
+        // Cancelling fails only if the window is closed. The animation callback may itself drop this value;
+        // its closure then stays alive until it returns.
         let _ = window().cancel_animation_frame(self.state.borrow().id);
     }
 }

@@ -1,4 +1,5 @@
-//! The comparison matrix of four strategies and four fault cases, and the encoding of its setup in the URL.
+//! The simulations of the Compare section: four gossip strategies, each in four fault cases. Also encodes the
+//! cluster settings in the URL.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Errors, Field, Setup};
@@ -6,40 +7,43 @@ use crate::runs::Plan;
 use crate::share::packed::{pack, unpack};
 use rumormill_core::{Mode, Strategy};
 
-/// Times of the warm-up writes. A new cluster is unrepresentative: random gossip has no links, Plumtree has
-/// no tree, and hybrid has not yet observed whether rumors are lost.
+/// The times of the warm-up writes that precede the measured write. A new cluster would give unrepresentative
+/// results: random gossip has no connections yet, Plumtree has no tree, and the hybrid strategy has not yet
+/// observed whether rumors are lost.
 const WARM_UP_US: [u64; 3] = [500_000, 2_500_000, 4_500_000];
 
-/// The time of the measured write.
+/// The simulated time of the write whose propagation is measured.
 const WRITE_US: u64 = 6_500_000;
 
-/// The time from which the Lab plays a case, just before its first fault.
+/// The simulated time at which playback starts when a result is opened in the Lab. It is just before the
+/// first fault.
 pub const SHOWN_FROM_US: u64 = WRITE_US - 500_000;
 
-/// How long the partition lasts after the write.
+/// How long the network partition lasts after the measured write.
 const CUT_US: u64 = 4_000_000;
 
-/// The loss percentage used if the setup has none.
+/// The packet loss percentage for `Case::Loss` if the user has not configured any loss.
 const LOSS: &str = "10";
 
-/// Maximum unpacked size of a setup in a URL.
+/// Maximum size of the cluster settings in a URL, in bytes before compression.
 const SETUP_BYTES_MAX: usize = 10_000;
 
-/// Runs per strategy and case. More runs do not visibly change the medians.
+/// The number of simulation runs per strategy and fault case, each with its own random seed. More runs do not
+/// visibly change the medians.
 pub const SEEDS: u64 = 10;
 
 /// The strategies in display order.
 pub const STRATEGIES: [Strategy; 4] =
     [Strategy::Hybrid, Strategy::Tree, Strategy::Random, Strategy::Plumtree];
 
-/// The fault injected around the write.
+/// The fault that is injected around the time of the measured write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
     /// No fault.
     Baseline,
     /// Message loss at the configured rate, or 10%.
     Loss,
-    /// One node in ten crashes just before the write, too late to be detected.
+    /// One node in ten crashes just before the measured write, so its peers have no time to detect the crash.
     Crashes,
     /// The network is split in half from just before the write until four seconds after it.
     Cut,
@@ -59,7 +63,7 @@ impl Case {
         }
     }
 
-    /// Returns the case's title for `setup`.
+    /// Returns the column heading for this fault case. The loss percentage in it comes from `setup`.
     pub fn title(self, setup: &Setup) -> String {
         match self {
             Self::Baseline => "Baseline".to_owned(),
@@ -79,20 +83,22 @@ impl Case {
         Setup { strategy, mode: Mode::PushPull, ..setup.clone() }.with(Field::Loss, loss)
     }
 
-    /// Returns the plan for `strategy` in this case.
+    /// Returns the simulation plan (cluster and actions) for `strategy` in this fault case.
     pub(super) fn plan(self, setup: &Setup, strategy: Strategy) -> Result<Plan, Errors> {
         let scenario = self.setup(setup, strategy).scenario()?;
         Ok(Plan::whole(&scenario, self.script(scenario.nodes)))
     }
 
-    /// Returns the script for a cluster of `nodes` nodes. Node 0 writes, and its last write is measured.
+    /// Returns the timed faults and writes for a cluster of `nodes` nodes. Node 0 makes all writes, and the
+    /// last one is measured.
     pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
         let mut script = match self {
             Self::Crashes => {
-                // In a small cluster, crash the last node.
+                // The crashes start at node 8, or at the last node if the cluster is smaller.
                 let first = 8.min(nodes.saturating_sub(1)).max(1);
-                // A fixed stride of ten would hit only leaves or only forwarders of hybrid's tree, so rotate
-                // the last digit.
+                // Crashing exactly every tenth node would hit only leaves or only inner nodes of the hybrid
+                // strategy's broadcast tree. To get a mix, shift the position by one within each successive
+                // group of ten nodes.
                 let moved = |node: u32| (node / 10 * 10 + (node + node / 10) % 10).min(nodes - 1);
                 (first..nodes)
                     .step_by(10)
@@ -113,10 +119,7 @@ impl Case {
     }
 }
 
-/// Returns a plan for each strategy and case, grouped by strategy.
-///
-/// # Errors
-/// Returns the validation errors of `setup`.
+/// Returns a simulation plan for each strategy and fault case, grouped by strategy.
 pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
     STRATEGIES.into_iter().flat_map(|strategy| Case::ALL.map(|case| case.plan(setup, strategy))).collect()
 }
@@ -127,7 +130,8 @@ pub fn write(setup: &Setup) -> String {
         .map_or_else(String::new, |packed| ["setup=", &packed].concat())
 }
 
-/// Returns the query's setup or the default, and whether the query contained a corrupt setup.
+/// Decodes the cluster settings from a URL query, falling back to the defaults. The flag is `true` if the
+/// query contained settings that were corrupt.
 pub fn read(query: &str) -> (Setup, bool) {
     let packed = crate::route::value(query, "setup");
     let setup = packed.and_then(|packed| unpack(packed, SETUP_BYTES_MAX));

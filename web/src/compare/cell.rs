@@ -1,4 +1,4 @@
-//! Renders a comparison cell's curve and figures.
+//! Renders the chart and the numbers in one cell of the strategy comparison table.
 
 use super::summary::Cell;
 use crate::draw::chart::{Plot, path, svg};
@@ -15,7 +15,8 @@ pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Optio
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     let plot = Plot::in_svg(end_us.unwrap_or(1));
     let [band, median] = cell.band.paths(&plot);
-    // Mark the worst run's end, because a wait for one last node is hidden behind the median line.
+    // Mark the end of the slowest run with a vertical line. If only one node is late, the curve is too close
+    // to the median line to show the delay.
     let worst = cell.band.worst_run.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
     html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
 }
@@ -24,7 +25,8 @@ pub(super) fn took(cell: &Cell) -> String {
     cell.took_us.map_or_else(|| "incomplete".to_owned(), span)
 }
 
-/// Renders the result of the cell's worst run.
+/// Renders the duration of the cell's slowest simulation run, or the number of nodes that missed the write if
+/// a run was incomplete.
 pub(super) fn worst(cell: &Cell) -> Html {
     let words = match (cell.band.worst_run.1, cell.runs - cell.complete) {
         (Some(us), _) => format!("worst {}", span(us)),

@@ -1,5 +1,5 @@
-//! The Compare component: the recommendation, the cluster settings and the result table. Clicking a cell
-//! plays it in the Lab.
+//! The Compare section's component: a strategy recommendation, the cluster settings and a table of results.
+//! Clicking a table cell plays one of its simulation runs in the Lab.
 
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
 use super::cell::{curve, end_us, took, worst};
@@ -15,29 +15,29 @@ use rumormill_core::Strategy;
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Maximum number of workers. One core is left for the UI.
+/// Maximum number of Web Workers. Fewer are used if necessary to leave one CPU core for the UI.
 const WORKERS_MAX: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CompareProps {
-    /// The URL query with the setup; empty for the default.
+    /// The URL query that encodes the cluster settings; empty for the defaults.
     pub query: AttrValue,
     /// Updates the URL query.
     pub on_query: Callback<(AttrValue, bool)>,
     /// Whether the section is visible. Nothing is computed while it is hidden.
     pub active: bool,
-    /// Plays a run in the Lab.
+    /// Opens a simulation run in the Lab section.
     pub on_play: Callback<Rc<Handoff>>,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// A field was edited.
+    /// The user edited a field of the cluster settings.
     Type(Field, String),
     WorkerEvent(WorkerEvent),
-    /// Restarts the workers.
+    /// Restarts the Web Workers after a failure.
     Again,
-    /// Plays a strategy, case and seed.
+    /// Opens the simulation with this strategy, fault case and random seed in the Lab.
     Play(Strategy, Case, u64),
 }
 
@@ -48,7 +48,7 @@ pub struct Compare {
     workers: Workers,
     cells: Cells,
     failed: Option<String>,
-    /// Whether the setup in the URL was corrupt.
+    /// Whether the cluster settings in the URL were corrupt.
     is_damaged: bool,
 }
 
@@ -78,7 +78,7 @@ impl Component for Compare {
             self.schedule_runs();
         }
         if !ctx.props().active {
-            // Free the workers' memory.
+            // Terminate the Web Workers while the section is hidden, to free their memory.
             self.workers.end();
         }
         self.assign_work(ctx);
@@ -172,7 +172,8 @@ impl Component for Compare {
 }
 
 impl Compare {
-    /// Schedules runs for the current setup. If it is invalid, the previous results remain.
+    /// Schedules the simulations for the current cluster settings. If the settings are invalid, the previous
+    /// results remain.
     fn schedule_runs(&mut self) {
         match plans(&self.setup) {
             Ok(plans) => {
@@ -231,13 +232,13 @@ impl Compare {
         }
     }
 
-    /// Returns the end of a column's shared time axis.
+    /// Returns the end of the time axis that all charts in a table column share.
     fn end_us(&self, column: usize) -> Option<u64> {
         end_us(self.cells.iter().skip(column).step_by(Case::ALL.len()).flatten())
     }
 }
 
-/// Renders a cell that plays its run when clicked.
+/// Renders a cell of the result table. Clicking it plays the cell's median simulation run in the Lab.
 fn shown(
     cell: &Cell,
     end_us: Option<u64>,

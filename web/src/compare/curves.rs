@@ -1,5 +1,5 @@
-//! The three cells shown at the end of the story: anti-entropy, broadcast and both combined, under message
-//! loss.
+//! The three charts at the end of the "How gossip works" tutorial. They compare anti-entropy, broadcast and
+//! their combination under packet loss.
 
 use super::cases::{Case, SEEDS};
 use super::cell::{curve, end_us, took, worst};

@@ -1,4 +1,4 @@
-//! Summarises the outcomes of each strategy and case, and recommends a strategy.
+//! Summarises the simulation results of each strategy and fault case, and recommends a strategy.
 
 use super::cases::{Case, STRATEGIES};
 use crate::format::{bytes, span};
@@ -7,29 +7,32 @@ use crate::runs::{Band, Queue, band};
 use crate::ui::settings::title;
 use rumormill_core::Strategy;
 
-/// The results of one strategy in one case.
+/// The results of one strategy in one fault case, shown as one cell of the comparison table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
     pub runs: u32,
-    /// The number of runs in which all running nodes received the write.
+    /// The number of simulation runs in which all running nodes received the write.
     pub complete: u32,
-    /// The median duration in microseconds; `None` if most runs were incomplete.
+    /// The median time for the write to reach all running nodes, in microseconds; `None` if it never did in
+    /// most simulation runs.
     pub took_us: Option<u64>,
-    /// The number of nodes that missed the write in the worst run.
+    /// The largest number of nodes that missed the write in any simulation run.
     pub missed: u64,
     pub up: u32,
-    /// The median number of bytes sent between the write and its last receipt.
+    /// The median number of bytes that the cluster sent from the time of the write until the last node
+    /// received it.
     pub bytes: u64,
-    /// Coverage percentiles over all runs.
+    /// The fraction of nodes that have the write over time, as percentiles over all simulation runs.
     pub band: Band,
-    /// The seed of a typical run.
+    /// The random seed of a simulation run that had the median result.
     pub seed: u64,
 }
 
-/// All cells, grouped by strategy; `None` where no run has finished.
+/// All cells of the comparison table, grouped by strategy. A cell is `None` until one of its simulation runs
+/// has finished.
 pub type Cells = Vec<Option<Cell>>;
 
-/// Returns the results so far.
+/// Returns the cells of the comparison table for the simulation runs that have finished so far.
 pub fn cells(queue: &Queue) -> Cells {
     (0..STRATEGIES.len() * Case::ALL.len()).map(|plan| cell(queue.outcomes(plan))).collect()
 }
@@ -42,7 +45,8 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     };
     let took_us = median(&|outcome| Some(outcome.took_us.unwrap_or(u64::MAX))).filter(|us| *us < u64::MAX);
     let missed = median(&|outcome| Some(outcome.missed.into()));
-    // Choose the first typical seed, so that further runs rarely change it.
+    // Clicking the cell opens a simulation run that had the median result. If several runs qualify, the one
+    // with the lowest seed is used, so that the choice rarely changes as more runs finish.
     let is_typical = |outcome: &&Outcome| {
         outcome.took_us == took_us && (took_us.is_some() || Some(outcome.missed.into()) == missed)
     };
@@ -58,7 +62,7 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     })
 }
 
-/// Returns the recommendation, or `None` until every cell has a result.
+/// Returns a text that recommends a strategy, or `None` until every table cell has a result.
 pub fn recommendation(cells: &Cells) -> Option<String> {
     let all: Vec<&Cell> = cells.iter().map(Option::as_ref).collect::<Option<_>>()?;
     all.first()?;

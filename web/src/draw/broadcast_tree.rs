@@ -7,18 +7,19 @@ use rumormill_core::{Strategy, Tuning};
 /// The tree along which updates are forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BroadcastTree {
-    /// Each node sends to its children, regardless of the writer.
+    /// The tree strategy's fixed tree: each node sends to the same children, regardless of which node wrote.
     Fixed(Tree),
-    /// Range-based broadcast, with the first node as the writer.
+    /// The hybrid strategy's tree for a write made by the first node. Each receiver forwards the write within
+    /// an assigned range of the ring of nodes.
     FromFirst {
-        /// The link limit, which determines the fanout.
+        /// The maximum number of connections per node, which determines the tree's fanout.
         links_max: u32,
     },
 }
 
 impl BroadcastTree {
-    /// Returns the strategy's tree, if it has one. Hybrid has none with zones, where routes depend on the
-    /// existing links.
+    /// Returns the broadcast tree of the configured strategy, if it has one. The hybrid strategy has no fixed
+    /// tree in a cluster with zones, because its routes then depend on which connections exist.
     pub fn of(tuning: &Tuning, has_zones: bool) -> Option<Self> {
         match tuning.strategy {
             Strategy::Tree => Some(Self::Fixed((*tuning).into())),
@@ -27,7 +28,7 @@ impl BroadcastTree {
         }
     }
 
-    /// Returns the sender and receiver pairs for `count` nodes.
+    /// Returns the tree's edges for a cluster of `count` nodes, as pairs of sender and receiver.
     pub fn edges(self, count: u32) -> Vec<(u32, u32)> {
         match self {
             Self::Fixed(tree) => {
@@ -39,7 +40,7 @@ impl BroadcastTree {
         }
     }
 
-    /// Lays out `count` nodes by depth.
+    /// Positions `count` nodes in rows, with one row for each depth in the tree.
     pub fn layout(self, count: u32, width: f32, height: f32) -> Layout {
         match self {
             Self::Fixed(tree) => Layout::tree(count, tree, width, height),

@@ -16,7 +16,7 @@ pub struct Plot {
 }
 
 impl Plot {
-    /// Creates a canvas plot, with margins in CSS order.
+    /// Creates a plot for a canvas of the given size. The margins are in pixels: top, right, bottom and left.
     pub fn new((width, height): (f32, f32), [top, right, bottom, left]: [f32; 4], end_us: u64) -> Self {
         Self {
             left,
@@ -32,7 +32,8 @@ impl Plot {
         Self::new((1_000.0, 1_000.0), [0.0; 4], end_us)
     }
 
-    /// Converts a value to a point, clamping the time to the plot's end.
+    /// Converts a time and a fraction from 0 to 1 into a pixel position. Times after the plot's end are
+    /// clamped.
     pub fn at(&self, at_us: u64, part: f32) -> Point {
         let along = (at_us.min(self.end_us) as f64 / self.end_us.max(1) as f64) as f32;
         Point::new(
@@ -45,7 +46,7 @@ impl Plot {
         values.iter().map(|&(at_us, part)| self.at(at_us, part)).collect()
     }
 
-    /// Returns a step line.
+    /// Returns the points of a step chart, in which each value stays constant until the next one.
     pub fn steps(&self, values: &[(u64, f32)]) -> Vec<Point> {
         let mut line: Vec<Point> = Vec::new();
         for at in self.curve(values) {
@@ -95,7 +96,8 @@ pub fn path(line: &[Point]) -> String {
     line.iter().enumerate().map(|(at, Point { x, y })| format!("{}{x:.1} {y:.1}", verb(at))).collect()
 }
 
-/// Renders pairs of class and path data, bottom first, stretched to fill the element.
+/// Renders an SVG chart that is stretched to fill its element. Each of `paths` is a CSS class and SVG path
+/// data; later paths are drawn on top.
 pub fn svg(paths: &[(&'static str, &str)], last_testid: Option<&'static str>) -> Html {
     html! {
         <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">

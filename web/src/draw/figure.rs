@@ -8,23 +8,28 @@ use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use super::views::ViewKind;
 use super::zones::{Discs, Zones};
 
-/// The input for a figure, from a simulated, recorded or live cluster.
+/// The data about a simulated, recorded or live cluster that is needed to lay out its nodes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cluster {
     pub names: Vec<String>,
     pub name_chars_max: usize,
-    /// The node through which a live cluster is observed. Only its links are known.
+    /// For a live cluster, the node to which the dashboard is connected. Only this node's connections are
+    /// known.
     pub observer: Option<u32>,
     pub observer_links: Vec<(u32, u32)>,
     pub tree: Option<BroadcastTree>,
-    /// All nodes in tree order, each with whether it currently forwards writes.
+    /// All nodes in the order of their positions in the broadcast tree, each with whether it currently
+    /// forwards writes.
     pub tree_order: Vec<(u32, bool)>,
-    /// The node from which each node received the write, if known. The writer is its own parent.
+    /// For each node, the node from which it received the displayed write, if known. The writer is its own
+    /// parent.
     pub parents: Vec<Option<u32>>,
-    /// Plumtree's eager links, drawn instead of the parent edges.
+    /// The links on which Plumtree pushes writes immediately. If set, they are drawn instead of the edges
+    /// from `parents`.
     pub eager_links: Option<Vec<(u32, u32)>>,
     pub zones: Zones,
-    /// The unused part of the caption and legend margins, which row layouts can reclaim.
+    /// The unused height of the margins reserved for the caption and the legend. Grid and tree layouts extend
+    /// into this space.
     pub spare_px: f32,
 }
 
@@ -32,7 +37,8 @@ pub struct Cluster {
 pub struct Figure {
     pub layout: Layout,
     pub lines: Vec<(Point, Point)>,
-    /// Back edges, dashed so that they do not obscure the tree.
+    /// Tree edges that lead to the same or a higher level. They are dashed so that they do not obscure the
+    /// downward edges.
     pub back: Vec<(Point, Point)>,
     pub names: Vec<(Point, String)>,
     pub discs: Discs,
@@ -41,7 +47,8 @@ pub struct Figure {
 }
 
 impl Figure {
-    /// Lays out a figure. It is empty for views without node positions.
+    /// Computes the node positions, lines and labels for a view. The result is empty for views without node
+    /// positions, such as tables.
     pub fn new(view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> Self {
         let figure = match view_kind {
             ViewKind::Ring => ring(&cluster, size),
@@ -99,7 +106,7 @@ fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
 fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let Some(tree) = cluster.tree else { return way(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
-    // Nodes that do not forward are moved to the end of the tree.
+    // Nodes that do not forward writes take the last positions in the tree.
     let (active, others): (Vec<(u32, bool)>, _) =
         cluster.tree_order.iter().partition(|(_, forwards)| *forwards);
     for (place, (node, _)) in layout.nodes.clone().into_iter().zip([active, others].concat()) {
@@ -125,7 +132,8 @@ fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
 
 fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let (discs, layout) = cluster.zones.lay_out(size);
-    // Leave space for the circle around the observer.
+    // The node to which the dashboard is connected has a circle around it, so move the labels down to clear
+    // the circle.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };
     Figure { layout: Layout { names_px, ..layout }, discs, ..Figure::default() }
 }
@@ -138,7 +146,8 @@ impl Cluster {
         edges.iter().map(|&(parent, child)| (active[parent as usize], active[child as usize])).collect()
     }
 
-    /// Returns a row layout that also uses the spare margins.
+    /// Calls `lay_out` with the canvas height plus the unused top and bottom margins, and shifts the result
+    /// up to match.
     fn in_rows(&self, (width, height): (f32, f32), lay_out: &dyn Fn(u32, f32, f32) -> Layout) -> Layout {
         let mut layout = lay_out(self.names.len() as u32, width, height + 2.0 * self.spare_px);
         layout.nodes.iter_mut().for_each(|place| place.y -= self.spare_px);

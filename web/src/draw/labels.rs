@@ -4,22 +4,22 @@ use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::sort::sort_by;
 use std::cmp::Ordering;
 
-/// Maximum label length in the Lab, in characters.
+/// Maximum length of a node label in the Lab, in characters.
 pub const CHARS_MAX: usize = 6;
 
-/// Width of a character.
+/// Estimated width of one character of a label.
 const CHAR_PX: f32 = 6.2;
-/// Gap between labels.
+/// Minimum horizontal gap between two labels.
 const GAP_PX: f32 = 3.0;
-/// Minimum useful length of a shortened name.
+/// Minimum number of characters to which a node name is shortened for lack of space.
 const CHARS_MIN: usize = 4;
-/// Line height.
+/// Height of one line of label text.
 const LINE_PX: f32 = 11.0;
-/// Half the default label width. Longer labels are moved further from their node.
+/// Half the label width that layouts assume. Wider labels are moved further from their node.
 const HALF_PX: f32 = 6.0;
-/// Space for the selection circle between a ring node and its label.
+/// Extra gap between a node on the ring and its label, for the circle that marks a selected node.
 const SELECTION_PX: f32 = 3.0;
-/// Space for labels next to a ring.
+/// The label width that fits next to a ring. For wider labels, the ring is made smaller.
 const MARGIN_PX: f32 = 16.0;
 
 /// Shortens the sorted `names` to `most` characters, keeping the start of each or the part that differs from
@@ -30,7 +30,7 @@ pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     let cut = |(at, name): (usize, &&str)| {
         let before = at.checked_sub(1).map_or(0, |before| alike(name, names[before]));
         let alike = names.get(at + 1).map_or(0, |after| alike(name, after)).max(before);
-        // Node names are ASCII. An ellipsis counts as one character.
+        // Node names are ASCII, so byte offsets are character offsets. An ellipsis counts as one character.
         if name.len() <= most {
             (*name).to_owned()
         } else if alike + 2 <= most {
@@ -38,7 +38,8 @@ pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
         } else if name.len() - alike < most {
             ["…", &name[name.len() + 1 - most..]].concat()
         } else {
-            // With only two characters, prefer the distinguishing one to a second ellipsis.
+            // If `most` is 2, omit the trailing ellipsis, to leave space for the character that distinguishes
+            // the name.
             let end = if most > 2 { "…" } else { "" };
             ["…", &name[alike..alike + (most - 2).max(1)], end].concat()
         }
@@ -57,8 +58,8 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
     layout
 }
 
-/// Returns the labels that fit and their centres, shortened to at most `most` characters. The node `first`
-/// has priority.
+/// Returns the centre and text of each node label that fits without overlap, shortened to at most `most`
+/// characters. The label of node `first` is placed before all others.
 pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>) -> Vec<(Point, String)> {
     let names = cut(names, most.min(room(layout)));
     let mut places = layout.names();
@@ -97,12 +98,12 @@ pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>
     words
 }
 
-/// Returns the label length that fits, but at least the minimum useful length.
+/// Returns how many characters of a node label fit in `layout`, but at least `CHARS_MIN`.
 fn room(layout: &Layout) -> usize {
     let room_px = match (layout.shape, layout.names) {
         (Shape::Ring, _) | (_, Names::Nowhere) => f32::MAX,
         (_, Names::Below) => closest_px(layout),
-        // The space between the canvas edge and the first column.
+        // A grid's row labels use the space between the canvas edge and the first column.
         (Shape::Grid { .. }, _) => {
             layout.nodes.first().map_or(0.0, |node| node.x) - layout.node_radius - 10.0
         }

@@ -1,10 +1,11 @@
-//! Ring layout, in CSS pixels. Positions depend only on node indices, so they are stable. Large rings use
-//! staggered rows that keep neighbours adjacent.
+//! Node positions in CSS pixels, and the layout that places nodes on a ring. Positions depend only on node
+//! indices, so they are stable. In large clusters, consecutive nodes alternate between several concentric
+//! circles, called rows.
 
 use crate::browser::math::{cos, sin};
 use std::f32::consts::{PI, TAU};
 
-/// Maximum size of a crowded tree whose upper nodes are still labelled.
+/// Maximum number of nodes in a crowded tree layout that still gets node labels.
 const NAMED_MAX: u32 = 100;
 
 /// A position in CSS pixels from the canvas's top left corner.
@@ -42,18 +43,19 @@ pub enum Shape {
     Ring,
     /// A grid with this many columns.
     Grid { columns: u32 },
-    /// The levels of a tree.
+    /// Nodes are arranged in rows, one for each level of a tree.
     Levels,
 }
 
-/// Label placement in row layouts, chosen to avoid other nodes.
+/// The position of node labels in grid and tree layouts, chosen so that labels do not cover nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Names {
     #[default]
     Below,
-    /// Right of each node, if levels are close. In a grid, next to the first node of each row.
+    /// Labels are to the right of the nodes, because the tree levels are too close for labels below. In a
+    /// grid, only the first node of each row is labelled, on its left.
     Beside,
-    /// Not all labels fit.
+    /// Neither below nor next to the nodes is there enough space for every label.
     Nowhere,
 }
 
@@ -64,34 +66,35 @@ pub struct Layout {
     pub nodes: Vec<Point>,
     /// The centre of the ring.
     pub center: Point,
-    /// The right limit for labels next to tree levels, if any.
+    /// The x coordinate beyond which node labels must not extend, if any.
     pub(super) right_edge: Option<f32>,
-    /// The radius of the outermost row.
+    /// The radius of the ring's outermost circle of nodes.
     pub radius: f32,
     pub node_radius: f32,
-    /// The number of ring rows; 0 without nodes.
+    /// The number of concentric circles that form the ring; 0 if there are no nodes.
     pub rows: u32,
-    /// Positions on the circle: the node count, rounded up so that the rows stay staggered.
+    /// The number of angular positions around the ring: the node count, rounded up to a multiple of `rows`.
     pub(super) slots: u32,
-    /// The interval between labelled nodes; 0 for no labels.
+    /// Every n-th node on the ring has a label, where n is this value; 0 for no labels.
     pub label_every: u32,
     pub shape: Shape,
     /// Label placement in grids and trees.
     pub names: Names,
-    /// Extra offset below nodes, to clear the selection circle.
+    /// Extra gap between a node and the label below it, for the circle that marks a selected node.
     pub names_px: f32,
 }
 
-/// Margin around the ring for labels and partition brackets.
+/// Margin around the ring, in pixels, for node labels and the arcs that mark network partitions.
 const MARGIN: f32 = 49.0;
 const NODE_RADIUS_MAX: f32 = 10.0;
-/// Node radius below which the ring gains a row.
+/// Minimum node radius in pixels. If nodes would be smaller, the ring gets another concentric circle of
+/// nodes.
 const NODE_RADIUS_MIN: f32 = 3.5;
 /// Node diameter as a fraction of the distance between neighbours.
 const DENSITY: f32 = 0.62;
-/// Maximum fraction of the radius used by all rows.
+/// Maximum fraction of the ring's radius that its concentric circles of nodes may occupy.
 const ROWS_DEPTH_MAX: f32 = 0.55;
-/// Space per label along the ring.
+/// The length of the ring's circumference that one node label needs.
 const LABEL_PX: f32 = 30.0;
 
 impl Layout {
@@ -132,7 +135,8 @@ impl Layout {
         self.place(from).zip(self.place(to))
     }
 
-    /// Returns the index difference between rows, for arrow key navigation.
+    /// Returns the number of node indices by which the up and down arrow keys move the selection: the column
+    /// count in a grid, and 1 otherwise.
     pub fn stride(&self) -> u32 {
         if let Shape::Grid { columns } = self.shape { columns.max(1) } else { 1 }
     }
@@ -183,8 +187,8 @@ impl Layout {
         }
     }
 
-    /// Returns an arc for each run of nodes in the same group: start angle, end angle and group. Angles are
-    /// radians, clockwise from the right.
+    /// Returns an arc for each sequence of adjacent nodes in the same partition group, as start angle, end
+    /// angle and group. Angles are in radians, clockwise from the right.
     pub fn arcs(&self, groups: &[u8]) -> Vec<(f32, f32, u8)> {
         let count = groups.len();
         let mut arcs = Vec::new();
@@ -196,7 +200,8 @@ impl Layout {
             arcs.push((at(start) - half, at(end - 1) + half, groups[start]));
             start = end;
         }
-        // Merge the first and last runs, which meet at the top.
+        // The first and last arcs meet at the top of the ring, so merge them if they belong to the same
+        // group.
         if arcs.len() > 2 && arcs[0].2 == arcs[arcs.len() - 1].2 {
             let last = arcs.remove(arcs.len() - 1);
             arcs[0].0 = last.0 - TAU;
@@ -210,7 +215,8 @@ fn angle(index: u32, count: u32) -> f32 {
     TAU * index as f32 / count.max(1) as f32 - PI / 2.0
 }
 
-/// Returns the number of rows and the node radius.
+/// Returns the number of concentric circles and the node radius with which `count` nodes fit on a ring of
+/// `radius`.
 fn rows(count: u32, radius: f32) -> (u32, f32) {
     let mut best = (1, 1.0);
     for rows in 1..=32 {

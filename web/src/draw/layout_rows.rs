@@ -3,23 +3,23 @@
 use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::broadcast::tree::Tree;
 
-/// Margin around a grid. The left margin contains the row labels.
+/// Side margin in pixels. On its left, a grid uses the wider `NAMES_PX` instead, to fit its row labels.
 const EDGE: f32 = 18.0;
 const NAMES_PX: f32 = 44.0;
-/// Top margin for the caption.
+/// Top margin in pixels, reserved for the view's caption.
 const TOP: f32 = 40.0;
-/// Bottom margin for the legend.
+/// Bottom margin in pixels, reserved for the view's legend.
 const FOOT: f32 = 40.0;
-/// Space for a label below a node and next to it, including the gap.
+/// The height that a label needs below a node, including the gap between them.
 const NAME_HIGH_PX: f32 = 13.0;
 const NAME_WIDE_PX: f32 = 22.0;
-/// Maximum distance between grid neighbours.
+/// Maximum distance between adjacent nodes in a grid, in pixels.
 const CELL_MAX: f32 = 130.0;
-/// Maximum node radius in a grid and in a tree.
+/// Maximum radius of a node in a grid, in pixels.
 const GRID_RADIUS_MAX: f32 = 12.0;
 const TREE_RADIUS_MAX: f32 = 10.0;
 const RADIUS_MIN: f32 = 1.5;
-/// Node diameter as a fraction of the cell size.
+/// A node's diameter as a fraction of the distance between adjacent nodes.
 const DENSITY: f32 = 0.66;
 
 impl Layout {
@@ -57,7 +57,8 @@ impl Layout {
             first = last;
             slots = slots.saturating_mul(u64::from(tree.arity.max(1))).min(u64::from(count));
             if tree.arity < 2 {
-                // Fold a chain, which would otherwise need one level per node.
+                // With an arity of 1, the tree is a chain and would need one level per node. Wrap it into
+                // about eight rows instead.
                 slots = u64::from(count.div_ceil(8)).max(1);
             }
         }
@@ -100,11 +101,13 @@ impl Layout {
     }
 }
 
-/// Attaches broken or cyclic parent chains, which can occur after a restart, to the first root.
+/// Returns a copy of `parents` in which every chain of parents ends at a root. A chain that is broken or
+/// cyclic, as can happen after a node restarts, is attached to the first root.
 fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     let root = (0..).zip(parents).find(|(node, parent)| **parent == Some(*node)).map(|(node, _)| node);
     let mut parents = parents.to_vec();
-    // The start node from which each node was first reached.
+    // For each node, the value of `start` whose walk up the parents first visited it. Reaching a node twice
+    // in the same walk means that there is a cycle.
     let mut reached_from = vec![None; parents.len()];
     for start in 0..parents.len() {
         let mut node = start;
@@ -153,15 +156,17 @@ pub fn parents_over(links: &[(u32, u32)], root: u32, count: u32) -> Vec<Option<u
 
 struct Level {
     nodes: Vec<u32>,
-    /// The level's capacity.
+    /// The number of horizontal positions in this tree level, including unoccupied ones.
     slots: u32,
 }
 
-/// Stacks the levels, wrapping crowded ones onto several lines.
+/// Lays out the levels of a tree from top to bottom. A level with too many nodes is wrapped onto several
+/// rows.
 fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     let (wide, high) = ((width - 2.0 * EDGE).max(20.0), (height - TOP - FOOT).max(20.0));
     let gap = high / levels.len().max(1) as f32;
-    // Choose the line count that equalises horizontal and vertical spacing, limited by the gap.
+    // Wrap a crowded level into as many rows as make its horizontal and vertical node spacing about equal.
+    // The rows must fit in the gap between two levels.
     let lines = |level: &Level| {
         let along = wide / level.slots.max(1) as f32;
         let room = (gap * 0.7 / 3.0).max(1.0);
@@ -207,7 +212,8 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     }
 }
 
-/// Returns the extra label offset available if the next line is `away` pixels below.
+/// Returns how much further a label can move down from its node if the next row of nodes is `away` pixels
+/// below.
 fn names_px(away: f32, node_radius: f32) -> f32 {
     (away - 2.0 * node_radius - NAME_HIGH_PX).clamp(0.0, 5.0)
 }
@@ -285,7 +291,7 @@ mod tests {
 
     #[test]
     fn nodes_without_parent_are_at_bottom() {
-        // All parent assignments for four nodes; the fifth has no parent.
+        // Test every way to assign parents to four nodes. The fifth node never has a parent.
         for choice in 0..6_u32.pow(4) {
             let parent = |node: u32| Some(choice / 6_u32.pow(node) % 6).filter(|it| *it < 5);
             let parents: Vec<Option<u32>> = (0..4).map(parent).chain([None]).collect();

@@ -1,34 +1,34 @@
-//! The appearance of nodes and messages in all views. Shape indicates state, and green indicates the tracked
-//! write.
+//! The appearance of nodes and messages in all views. A node's shape indicates its state, and green indicates
+//! that it has the write whose propagation is being shown.
 
 use super::layout::Point;
 use super::shapes::{Color, Ink, Layer, Shapes, layer, ring};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
 
-/// A node's actual or observed state.
+/// A node's state, either as it really is or as another node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Alive,
-    /// Running, but has not received anything from a peer yet.
+    /// The node is running, but has not received anything from a peer yet.
     Joining,
-    /// The process is suspended.
+    /// The node's process is suspended.
     Paused,
     /// A response from the node is overdue.
     Silent,
     Suspect,
     Down,
-    /// Has left gracefully, or has not started yet.
+    /// The node has left the cluster gracefully, or has not started yet.
     Left,
     Unknown,
 }
 
-/// Whether a node has the tracked write.
+/// Whether a node has received the write whose propagation is being shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteState {
     Has,
     Lacks,
-    /// Not reported.
+    /// There is no information on whether the node has the write.
     Unknown,
 }
 
@@ -50,7 +50,7 @@ impl WriteState {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Node {
-    /// The centre.
+    /// The centre of the node's symbol on the canvas.
     pub at: Point,
     pub state: State,
     pub news: WriteState,
@@ -62,15 +62,16 @@ pub struct Message {
     pub to: Point,
     /// Progress from the sender (0) to the receiver (1).
     pub part: f32,
-    /// Whether the message can carry updates.
+    /// Whether this kind of message can carry writes.
     pub is_payload: bool,
     pub is_lost: bool,
 }
 
-/// The progress at which a lost message stops.
+/// The fraction of the way from sender to receiver at which a lost message stops.
 const LOST_AT: f32 = 0.5;
 
-/// Length of a message's tail as a fraction of its path.
+/// The length of the trail drawn behind a moving message, as a fraction of the distance from sender to
+/// receiver.
 const TAIL: f32 = 0.09;
 
 impl From<Option<Status>> for State {
@@ -104,7 +105,8 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
-    // Nodes that have the write but whose shape shows another state.
+    // Joining, unresponsive and suspected nodes have their own shapes. If they have the write, they get a
+    // green dot instead of a green fill.
     let doubted = |state, news| {
         news == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
     };
@@ -134,7 +136,8 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     ]
 }
 
-/// Returns the message layers for nodes of `radius`. Without animation, a line connects sender and receiver.
+/// Returns the drawing layers for `messages`, sized to match nodes of `radius`. If `do_move` is `false`, a
+/// line also connects each sender and receiver.
 pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: bool) -> Vec<Layer> {
     let (mut carrying, mut talking, mut lost) = (Vec::new(), Vec::new(), Vec::new());
     let (mut tails, mut ways) = (Vec::new(), Vec::new());
@@ -164,7 +167,7 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: b
     ]
 }
 
-/// Returns the message size for nodes of `radius`.
+/// Returns the radius of the dot that represents a message, given the radius of a node.
 pub fn message_size(radius: f32) -> f32 {
     (radius * 0.5).clamp(2.0, 4.5)
 }
@@ -186,7 +189,7 @@ fn diamond(at: Point, radius: f32) -> [(Point, Point); 4] {
 mod tests {
     use super::*;
 
-    /// Returns one node's layers, bottom first.
+    /// Returns the drawing layers of one node, from bottom to top.
     fn look(state: State, news: WriteState) -> Vec<Layer> {
         let node = Node { at: Point::new(9.0, 9.0), state, news };
         let mut layers = nodes(&[node], 8.0);

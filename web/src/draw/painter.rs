@@ -10,7 +10,7 @@ use yew::{Callback, NodeRef};
 #[derive(Debug, Default)]
 pub struct Painter {
     canvas: Option<Canvas>,
-    /// The painted layers, and whether they use the dark theme.
+    /// The layers currently on the canvas, and whether they were painted with the dark theme.
     painted: (Vec<Layer>, bool),
     is_resized: Rc<Cell<bool>>,
     _watch: Option<Resized>,

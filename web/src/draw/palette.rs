@@ -1,4 +1,5 @@
-//! Canvas colours for both themes. They duplicate the stylesheet's, which a canvas cannot read.
+//! Canvas colours for the light and dark themes. They duplicate the colours in the stylesheet, because a
+//! canvas cannot use CSS variables.
 
 /// The CSS colours of one theme.
 #[derive(Debug, PartialEq, Eq)]

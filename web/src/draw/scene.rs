@@ -5,17 +5,18 @@ use super::layout::Point;
 use super::nodes::{self, Message, Node};
 use super::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
 
-/// Click tolerance around a message.
+/// Maximum distance from a message at which a click still selects it.
 pub(super) const MESSAGE_REACH_PX: f32 = 7.0;
 
 #[derive(Clone, Debug, Default)]
 pub struct Scene {
     pub nodes: Vec<Node>,
-    /// Messages with an ID can be clicked and inspected.
+    /// The messages in flight, each with an optional ID. Only messages with an ID can be clicked and
+    /// inspected.
     pub messages: Vec<(Option<u64>, Message)>,
     pub inspected: Option<u64>,
     pub selected: Option<u32>,
-    /// The selected node's peers. `path` contains the hops by which the write reached it.
+    /// The nodes to which the selected node is connected.
     pub linked: Vec<u32>,
     pub path: Vec<(u32, u32)>,
     /// Whether messages are drawn without animation, with a line from sender to receiver.
@@ -24,14 +25,14 @@ pub struct Scene {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hit {
-    /// The node's index in the view; in a sequence diagram, its lane.
+    /// A node was clicked. The value is its index in the view, or its row in a sequence diagram.
     Node(u32),
     Message(u64),
 }
 
 impl Scene {
-    /// Returns the traffic layers and the node layers, which change less often. Both are ordered bottom first
-    /// and drawn above the figure.
+    /// Returns two lists of drawing layers: one for messages and links, and one for nodes, which change less
+    /// often. Each list is ordered from bottom to top and is drawn over `figure`.
     pub fn layers(&self, figure: &Figure) -> [Vec<Layer>; 2] {
         let Figure { layout, cluster, .. } = figure;
         let radius = layout.node_radius;
@@ -65,8 +66,8 @@ impl Scene {
         [between, layers]
     }
 
-    /// Returns the item at `point`. Node shapes take priority, then messages, then `slack` pixels around
-    /// nodes.
+    /// Returns the node or message at `point`. A node directly under the point has priority, then a nearby
+    /// message, and then a node within `slack` pixels.
     pub fn hit(&self, figure: &Figure, point: Point, slack: f32) -> Option<Hit> {
         let near =
             self.messages.iter().filter_map(|(id, message)| Some((message.at().distance(point), (*id)?)));

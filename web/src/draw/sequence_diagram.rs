@@ -1,6 +1,6 @@
-//! The sequence diagram: one lane per node, time on the x axis, and a line per message from send to receipt
-//! (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). All times are microseconds on one
-//! clock.
+//! The sequence diagram. Each node has a horizontal lane, time runs along the x axis, and each message is a
+//! line from its send to its arrival (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). All
+//! times are microseconds on one clock.
 
 use super::layout::{Point, round_step};
 use super::nodes::{Node, State, WriteState, nodes};
@@ -10,27 +10,27 @@ use crate::format::moment;
 
 #[derive(Clone, Debug, Default)]
 pub struct Diagram {
-    /// The lanes, from the top.
+    /// One horizontal lane per node, from top to bottom.
     pub lanes: Vec<Lane>,
     pub messages: Vec<Message>,
-    /// Node events: lane, time and symbol.
+    /// Events on individual nodes. Each has a lane index, a time, and the two states that select its symbol.
     pub signs: Vec<(usize, u64, State, WriteState)>,
-    /// Cluster-wide events, such as partitions: time and label.
+    /// The time and label of each cluster-wide event, such as a network partition.
     pub borders: Vec<(u64, String)>,
-    /// The time before which there is no data, and the reason.
+    /// The time before which no data is available, and the explanation shown in that part of the diagram.
     pub unknown: Option<(u64, &'static str)>,
-    /// The selected lane.
+    /// The index of the selected node's lane.
     pub selected: Option<usize>,
-    /// The ID of the inspected message.
+    /// The ID of the message that the user is inspecting.
     pub looked: Option<u64>,
-    /// The time at the right edge.
+    /// The time at the right edge of the diagram.
     pub now_us: u64,
-    /// The visible duration.
+    /// The length of time between the left and right edges of the diagram.
     pub window_us: u64,
-    /// The format of time labels.
+    /// Whether the time axis is labelled with absolute or relative times.
     pub clock: Clock,
     pub size: (f32, f32),
-    /// Top margin for overlaid text.
+    /// The top margin in pixels, reserved for text that is shown over the canvas.
     pub top: f32,
 }
 
@@ -38,9 +38,9 @@ pub struct Diagram {
 pub struct Lane {
     /// The node's label, already shortened.
     pub name: String,
-    /// Phases and their start times, in order.
+    /// The start time and state of each interval in the node's history, oldest first.
     pub phases: Vec<(u64, Phase)>,
-    /// The symbol at the right end, if any.
+    /// The node state to show as a symbol at the right end of the lane, if any.
     pub end: Option<State>,
 }
 
@@ -48,9 +48,9 @@ pub struct Lane {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Up,
-    /// Up, and has the tracked write.
+    /// The node is running and has the write whose propagation is being shown.
     Fresh,
-    /// Up, but not known to have or lack the write.
+    /// The node is running, but it is unknown whether it has the displayed write.
     Unrecorded,
     Down,
     Left,
@@ -60,43 +60,44 @@ pub enum Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message {
     pub id: u64,
-    /// The lanes of sender and receiver.
+    /// The indices of the sender's and the receiver's lanes in the diagram.
     pub lanes: (usize, usize),
-    /// The send time, if known.
+    /// The time at which the message was sent, if known.
     pub sent_us: Option<u64>,
-    /// The actual or scheduled arrival time, if known.
+    /// The time at which the message arrived or is scheduled to arrive, if known.
     pub came_us: Option<u64>,
-    /// Whether the message can carry updates.
+    /// Whether this kind of message can carry writes.
     pub is_payload: bool,
     pub is_lost: bool,
 }
 
-/// The format of time labels.
+/// The format of the labels on the diagram's time axis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Clock {
-    /// Absolute time.
+    /// Labels show absolute times.
     #[default]
     Reads,
-    /// Time relative to the right edge, which is labelled "now" or "then".
+    /// Labels show times relative to the diagram's right edge, which is labelled "now" or "then".
     Ago {
-        /// Whether the right edge is in the past.
+        /// Whether the diagram's right edge shows a past time instead of the present.
         is_past: bool,
     },
 }
 
-/// Bottom margin for time labels, and right margin.
+/// The bottom margin in pixels, reserved for the labels of the time axis.
 const BOTTOM: f32 = 24.0;
 const RIGHT: f32 = 20.0;
-/// Character width and padding of lane labels.
+/// Estimated width of one character in a node's label.
 const CHAR_PX: f32 = 6.4;
 const NAME_PX: f32 = 16.0;
-/// Maximum distance between lanes.
+/// Maximum vertical distance between the lanes of two nodes, in pixels.
 const GAP_MAX: f32 = 100.0;
 /// The fraction of a lost message's path that is drawn.
 const LOST_AT: f32 = 0.55;
-/// Above this many messages, those without payload have no arrowheads, to reduce clutter.
+/// If the diagram has more messages than this, those that cannot carry writes are drawn without arrowheads,
+/// to reduce clutter.
 const HEADS_MAX: usize = 300;
-/// Width of a time label.
+/// The width that one label on the time axis needs.
 const MOMENT_PX: f32 = 52.0;
 
 /// Maps times to x coordinates.
@@ -118,7 +119,7 @@ impl Scale {
         self.left + self.wide * (1.0 - since_us / self.window_us.max(1) as f64) as f32
     }
 
-    /// Returns the x coordinate, clamped to the visible range.
+    /// Returns the x coordinate of the time `at_us`, clamped to the visible range.
     fn within(self, at_us: u64) -> f32 {
         self.x(at_us).clamp(self.left, self.right())
     }
@@ -148,7 +149,8 @@ impl Diagram {
     fn way(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
         let known_us = message.sent_us.or(message.came_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
-        // Clock offset errors must not place the arrival before the send.
+        // The sender's and receiver's clocks can differ. Clamp the arrival time so that a message never
+        // arrives before it was sent.
         let came_us = message.came_us.unwrap_or(known_us).max(sent_us);
         if came_us.saturating_add(self.window_us) < self.now_us || sent_us > self.now_us {
             return None;
@@ -163,11 +165,12 @@ impl Diagram {
         if to.x < scale.left {
             return None;
         }
-        // Clip messages that were sent before the left edge.
+        // If the message was sent before the visible time range, start its line at the left edge.
         Some((if from.x < scale.left { clipped(from, to, scale.left) } else { from }, to, part >= 1.0))
     }
 
-    /// Returns the item at `point`. A message is chosen only if it is closer than the lane.
+    /// Returns the message or node lane at `point`. A message is chosen only if it is closer to the point
+    /// than the nearest lane.
     pub fn hit(&self, point: Point) -> Option<Hit> {
         let scale = self.scale();
         let near = self.messages.iter().filter_map(|message| {
@@ -185,7 +188,7 @@ impl Diagram {
         }
     }
 
-    /// Returns the layers, bottom first.
+    /// Returns the diagram's drawing layers, from bottom to top.
     pub fn layers(&self) -> Vec<Layer> {
         let scale = self.scale();
         let mut layers = self.moments(scale);
@@ -204,7 +207,8 @@ impl Diagram {
         while self.window_us / step > most {
             step *= 2;
         }
-        // Relative ticks are fixed on screen; absolute ticks scroll with time.
+        // With relative labels, the axis ticks stay in place. With absolute labels, they are at multiples of
+        // `step` and scroll as time advances.
         let last_us = if self.clock == Clock::Reads { self.now_us / step * step } else { self.now_us };
         let (mut ticks, mut words) = (Vec::new(), Vec::new());
         for count in 0..=self.window_us / step {
@@ -358,7 +362,7 @@ impl Diagram {
     }
 }
 
-/// Returns the point where the segment crosses `x`.
+/// Returns the point at which the line from `from` to `to` has the x coordinate `x`.
 fn clipped(from: Point, to: Point, x: f32) -> Point {
     if to.x - from.x < 0.01 { to } else { from.toward(to, ((x - from.x) / (to.x - from.x)).clamp(0.0, 1.0)) }
 }
@@ -373,7 +377,7 @@ fn distance_to_line(point: Point, from: Point, to: Point) -> f32 {
     point.distance(from.toward(to, along.clamp(0.0, 1.0)))
 }
 
-/// Returns a round step that gives about five ticks.
+/// Returns a round interval between axis ticks, such that about five ticks fit in `window_us`.
 fn step_us(window_us: u64) -> u64 {
     round_step(window_us.div_ceil(6))
 }

@@ -2,28 +2,28 @@
 
 use super::layout::Point;
 
-/// A semantic colour.
+/// A colour, named by its purpose. The theme determines the actual value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Color {
-    /// The background; hides lines that pass behind a node.
+    /// The background colour. Nodes are filled with it to hide the lines that pass behind them.
     Ground,
     Line,
     Muted,
     Alive,
-    /// The observed state differs from the actual state.
+    /// The colour for suspected nodes, and for an observed state that differs from the actual state.
     Suspect,
-    /// Down, lost or partitioned.
+    /// The colour for nodes that are down, lost messages and network partitions.
     Down,
     Left,
-    /// Has or carries the latest write.
+    /// The colour for nodes and messages that have the latest write.
     Fresh,
-    /// The area under the coverage curve.
+    /// The fill colour under the curve that shows how many nodes have a write.
     FreshSoft,
-    /// A message without payload.
+    /// The colour for messages that carry no writes.
     Talk,
-    /// The selection.
+    /// The colour that highlights the selected node or message.
     Focus,
-    /// The percentile band of a sweep.
+    /// The colour of the chart area that shows the range of results over many random seeds.
     Band,
 }
 

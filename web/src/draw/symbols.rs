@@ -20,7 +20,7 @@ pub enum Symbol {
     Square(Color, Ink),
 }
 
-/// Visibility, symbol and description.
+/// An entry in a legend: whether it is shown, its symbol and its description.
 pub type LegendEntry = (bool, Symbol, &'static str);
 
 pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
@@ -60,7 +60,8 @@ pub fn node_symbol(state: State, news: WriteState) -> Html {
 }
 
 pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
-    // Start far away so that the tail is visible. A lost message stops halfway.
+    // Start the message far outside the symbol, because the length of its trail is proportional to the
+    // distance travelled. A lost message stops halfway, so its target is mirrored to put it in the centre.
     let from = Point::new(-70.0, SIDE / 2.0);
     let to = match (is_lost, is_payload) {
         (true, _) => SIDE - from.x,

@@ -1,24 +1,25 @@
-//! The view registry. A [`Form::Positions`] view needs only an entry here and a function in `figure` to appear
-//! in Lab, Replay and Live.
+//! The list of ways to display a cluster. To add a [`Form::Positions`] view to the Lab, Replay and Live
+//! sections, add an entry here and a layout function in the `figure` module.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ViewKind {
     /// Nodes on a ring, sorted by name.
     #[default]
     Ring,
-    /// Nodes by depth in the strategy's broadcast tree.
+    /// Arranges the nodes by their depth in the gossip strategy's broadcast tree.
     Tree,
-    /// Nodes by the path that the write actually took.
+    /// Arranges the nodes in a tree that shows the path that a write actually took.
     Propagation,
     /// Nodes in rows, for large clusters.
     Grid,
-    /// Each node's view of every other node.
+    /// A matrix of the membership status that each node has for every other node.
     Matrix,
-    /// One lane per node over time, with a line for each message.
+    /// A sequence diagram, with a horizontal timeline for each node and a line for each message.
     Sequence,
     /// A table with all data shown by the other views.
     Table,
-    /// Which nodes have which recent writes. Lab only, because live members do not report this.
+    /// A matrix of which nodes have which recent writes. It is unavailable for live clusters, whose members
+    /// do not report this.
     Writes,
     /// Nodes grouped by zone.
     Zones,
@@ -35,13 +36,14 @@ pub enum Form {
 
 struct Entry {
     kind: ViewKind,
-    /// The name used in URLs.
+    /// The name that identifies the view in URLs.
     word: &'static str,
     title: &'static str,
     form: Form,
 }
 
-/// Ordered like [`ViewKind`], which is also the order of the shortcut keys, starting at `1`.
+/// All views, in the order of the [`ViewKind`] variants. The shortcut keys `1`, `2` and so on select them in
+/// this order.
 const VIEWS: &[Entry] = &[
     Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Positions },
     Entry { kind: ViewKind::Tree, word: "tree", title: "Broadcast tree", form: Form::Positions },
@@ -83,8 +85,8 @@ impl ViewKind {
         Self::all().nth(key.parse::<usize>().ok()?.checked_sub(1)?)
     }
 
-    /// Returns `true` if the view always uses a canvas. The matrix is a canvas in the Lab but a table in
-    /// Live.
+    /// Returns `true` if the view is drawn on a canvas in every section. Matrix views are not, because the
+    /// Live section renders its matrix as an HTML table.
     pub fn is_drawn(self) -> bool {
         matches!(self.form(), Form::Positions | Form::Lanes)
     }

@@ -1,11 +1,12 @@
-//! Zone layout, in CSS pixels: one disc per zone, with distant nodes outside it.
+//! The layout that groups nodes by zone, in CSS pixels. Each zone is a disc that contains its nodes. Outliers
+//! are placed outside the disc.
 
 use super::layout::{Layout, Point, Shape};
 
 /// The golden angle in radians. A spiral with this step fills a disc evenly for any node count.
 const GOLDEN_ANGLE: f32 = 2.399_963;
 
-/// The fraction of its share of the canvas that a disc spans.
+/// The diameter of a zone's disc, as a fraction of the canvas space available to that zone.
 const SPAN: f32 = 0.66;
 
 /// Minimum distance between a node and the canvas edge.
@@ -24,18 +25,19 @@ pub struct Zones {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outlier {
     pub node: usize,
-    /// The angle from the disc's centre, in radians. `distance` is in disc radii.
+    /// The direction of the node from the centre of its zone's disc, in radians. The `distance` field is in
+    /// multiples of the disc's radius.
     pub angle: f32,
     pub distance: f32,
     pub label: String,
 }
 
-/// The positions of the zones.
+/// The circles that represent the zones on the canvas, with their captions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Discs {
     pub centers: Vec<Point>,
     pub radius: f32,
-    /// Captions and their centres.
+    /// The centre position and text of each caption.
     pub words: Vec<(Point, String)>,
 }
 
