@@ -13,7 +13,7 @@ pub enum Theme {
 }
 
 impl Theme {
-    /// Returns the name used in storage and in the stylesheet.
+    /// Returns the name that identifies the theme in local storage and in the stylesheet.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::System => "system",
@@ -31,7 +31,7 @@ impl Theme {
         }
     }
 
-    /// Returns the next theme in the toggle's cycle.
+    /// Returns the theme that the theme button switches to next.
     #[must_use]
     pub fn next(self) -> Self {
         match self {

@@ -11,30 +11,35 @@ use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
-/// Maximum number of directed cuts kept: 100 nodes with 10,000 each. The limit is needed because a record can
-/// name any number of nodes, each of which adds two entries.
+/// Maximum number of blocked (sender, receiver) pairs that are stored: enough for 100 nodes with 10,000 each.
+/// A limit is needed because one trace record can name any number of nodes, each of which adds two pairs.
 pub(super) const CUTS_MAX: usize = 1_000_000;
 
-/// Tolerated clock offset between recorded nodes; about half a round trip.
+/// The largest difference between the clocks of recorded nodes that is tolerated. It is about half a network
+/// round trip.
 pub(super) const CLOCKS_APART_US: u64 = 50_000;
 
 /// Assumed duration of a joining node's initial synchronisation.
 const CATCHES_UP_US: u64 = 5_000_000;
 
-/// Properties of the recording as a whole.
+/// The nodes in a recording, and the properties of the recording that do not depend on the playback position.
 #[derive(Debug, Default)]
 pub(super) struct Roster {
     /// All nodes that the recording mentions, sorted by name.
     pub(super) names: Vec<NodeId>,
-    /// For each node, the time span of each generation's records.
+    /// For each node, the times of the first and last trace record of each generation (one run of the node's
+    /// process).
     pub(super) runs_us: Vec<Vec<(u64, u64)>>,
-    /// Whether each node joined an existing cluster. Set only for live recordings.
+    /// For each node, whether it joined the cluster after the recording began. This is set only for
+    /// recordings of real nodes.
     pub(super) joins_later: Vec<bool>,
     /// Whether all nodes know each other from the start.
     pub(super) known: bool,
-    /// Whether starts and crashes are recorded. Live nodes record only while they run.
+    /// Whether node starts and crashes are recorded. This is `false` for recordings of real nodes, which
+    /// cannot record their own crash.
     pub(super) records_lifecycle: bool,
-    /// Whether write requests are recorded. Otherwise each local change counts as a write.
+    /// Whether the recording contains write requests. If it does not, every change that originates on a node
+    /// counts as a write.
     pub(super) records_writes: bool,
 }
 
@@ -52,8 +57,8 @@ impl Roster {
         self.first_us(node).is_some()
     }
 
-    /// Returns `true` if the recording covers `node` at `at_us`. A live node is covered from its first
-    /// record.
+    /// Returns `true` if the recording contains the events of `node` at the time `at_us`. For a real node,
+    /// that is the case only from its first trace record onwards.
     pub(super) fn covers(&self, node: u32, at_us: u64) -> bool {
         if self.records_lifecycle { self.has_records(node) } else { self.is_recorded(node, at_us) }
     }
@@ -69,14 +74,15 @@ impl Roster {
     }
 }
 
-/// How a node received a change.
+/// When and from which peer a node received a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Learned {
     pub(super) at_us: u64,
-    /// The sender, or the node itself for a local write.
+    /// The node that sent the write, or the receiving node itself if it made the write.
     pub(super) from: u32,
     pub(super) hops: u32,
-    /// Whether this was inferred from other nodes, ahead of the node's own record.
+    /// Whether this entry was inferred from the order of other nodes' events. A matching trace record from
+    /// the node itself replaces it.
     is_presumed: bool,
 }
 
@@ -87,10 +93,11 @@ pub(super) struct TrackedWrite {
     pub(super) at_us: u64,
     pub(super) node: u32,
     pub(super) key: Key,
-    /// Whether the write itself was recorded. If not, `node` is its first known holder and `at_us` is when
-    /// that node forwarded it.
+    /// Whether the recording contains the original write. If it does not, `node` is the first node known to
+    /// have the write, and `at_us` is when that node forwarded it.
     pub(super) is_recorded: bool,
-    /// Set for deletes and set updates, which leave no record where the visible value does not change.
+    /// Whether the write is a delete or an update to a set. Such a write may leave a node's visible value
+    /// unchanged, in which case that node records no event for it.
     may_change_nothing: bool,
     pub(super) learned: Map<u32, Learned>,
 }
@@ -103,21 +110,21 @@ pub(super) struct NodeNow {
     pub(super) messages: [u64; 2],
     pub(super) bytes: [u64; 2],
     pub(super) throttled: u64,
-    /// The node's processing delay, followed by its clock offset.
+    /// The processing delay that was injected on the node, in microseconds.
     pub(super) slow_us: u64,
     pub(super) ahead_us: i64,
-    /// The number of links per peer; two if both sides dialled.
+    /// The number of open connections to each peer. There are two if both nodes dialled each other.
     pub(super) links: Map<u32, u32>,
-    /// When a send to each peer was last throttled.
+    /// For each peer, the time at which the rate limiter last blocked a message to it.
     pub(super) denied: Map<u32, u64>,
     /// The time, kind and sender of each key's last visible change.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
-    /// Keys with a requested write, and whether it is a delete. A write without visible effect cannot be
-    /// tracked.
+    /// The keys for which a write was requested but no change has been recorded yet, each with whether the
+    /// write is a delete. A write is tracked only once it visibly changes its key.
     asked: Map<Key, bool>,
-    /// Whether the node still has the initial member list.
+    /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
-    /// The recorded status of each member in this node's view.
+    /// The membership status that this node last recorded for each member.
     beliefs: Map<u32, Status>,
     /// The number of active members in `beliefs`.
     recorded_active: u32,
@@ -130,16 +137,17 @@ pub(super) struct Cluster {
     pub(super) groups: Vec<u8>,
     cut_at_us: Option<u64>,
     cuts: BTreeSet<(u32, u32)>,
-    /// The number of cut paths, counting both directions as one.
+    /// The number of node pairs between which traffic is blocked in at least one direction.
     paths_cut: u32,
     cuts_unkept: u64,
     /// Recent writes, oldest first.
     pub(super) writes: VecDeque<TrackedWrite>,
     writes_made: u64,
-    /// Whether a change from an unrecorded node matched no known write.
+    /// Whether writes may be missing from `writes`, because a change that matched no known write came from a
+    /// node without trace records.
     pub(super) may_miss_writes: bool,
     pub(super) totals: Totals,
-    /// The number of payload messages delivered.
+    /// The number of delivered messages of the kinds that can carry writes.
     pub(super) arrived: u64,
 }
 
@@ -178,14 +186,15 @@ impl Cluster {
         }
     }
 
-    /// Returns the status of `of` in the view of `who`, if recorded.
+    /// Returns the membership status that node `who` has for node `of`, if it is known from the recording.
     pub(super) fn belief(&self, who: u32, of: u32) -> Option<Status> {
         let node = &self.nodes[who as usize];
-        // A cluster's first node has no record of its own join.
+        // A node considers itself alive by default, because the first node of a cluster records no event for
+        // its own join.
         node.beliefs.get(&of).copied().or_else(|| (node.knows_all || who == of).then_some(Status::Alive))
     }
 
-    /// Returns the number of active members in the view of `who`.
+    /// Returns the number of members that node `who` considers active.
     pub(super) fn active(&self, who: u32) -> u32 {
         let node = &self.nodes[who as usize];
         let untold = if node.knows_all {
@@ -206,7 +215,8 @@ impl Cluster {
         by
     }
 
-    /// Returns the number of stored items, each a few tens of bytes.
+    /// Returns an estimate of this state's memory use, as a number of stored items of a few tens of bytes
+    /// each.
     pub(super) fn weight(&self) -> usize {
         let of =
             |node: &NodeNow| 4 + node.links.len() + node.denied.len() + node.keys.len() + node.beliefs.len();
@@ -214,7 +224,8 @@ impl Cluster {
         self.nodes.iter().map(of).sum::<usize>() + self.cuts.len() + learned
     }
 
-    /// Returns the number of directed cuts dropped because of the limit.
+    /// Returns the number of blocked (sender, receiver) pairs that were not stored because `CUTS_MAX` was
+    /// reached.
     pub(super) fn cuts_unkept(&self) -> u64 {
         self.cuts_unkept
     }
@@ -238,7 +249,8 @@ impl Cluster {
         !self.groups.is_empty()
     }
 
-    /// Returns the number of cut paths in addition to any partition.
+    /// Returns the number of node pairs whose traffic is blocked individually, not counting a network
+    /// partition.
     pub(super) fn paths_cut(&self) -> u32 {
         self.paths_cut
     }
@@ -247,12 +259,12 @@ impl Cluster {
         cut_paths(self.cuts.iter().copied(), |from, to| self.cuts.contains(&(from, to)))
     }
 
-    /// Returns the nodes to which the path from `node` is cut.
+    /// Returns the nodes to which messages from `node` are blocked individually.
     pub(super) fn cut_from(&self, node: u32) -> impl Iterator<Item = u32> {
         self.cuts.range((node, 0)..=(node, u32::MAX)).map(|(_, to)| *to)
     }
 
-    /// Returns the nodes from which the path to `node` is cut.
+    /// Returns the nodes whose messages to `node` are blocked individually.
     pub(super) fn cut_to(&self, node: u32) -> impl Iterator<Item = u32> {
         (0..self.nodes.len() as u32).filter(move |from| self.cuts.contains(&(*from, node)))
     }
@@ -273,14 +285,15 @@ impl Cluster {
         write.learned.keys().filter(is_up).count() as u32
     }
 
-    /// Returns whether `node` has `write`. The result is unknown if the node's records start after the write,
-    /// as after a live restart, or if the time of the write was not recorded.
+    /// Returns whether `node` has `write`. The result can be unknown if the node's trace records start after
+    /// the write, as when a real node has restarted, or if the time of the write was not recorded.
     pub(super) fn news(&self, write: &TrackedWrite, node: u32) -> WriteState {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_covered =
             (self.roster.records_lifecycle || write.is_recorded) && self.roster.covers(node, write.at_us);
-        // A later change here may have included or superseded the write, and one at the writer may have
-        // undone it.
+        // If the key changed again later, the node may have the write without having recorded it. A later
+        // change on this node may have included or superseded the write, and a later change on the writer may
+        // have undone it.
         let has_changed = |node: u32| {
             self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us)
         };
@@ -293,7 +306,7 @@ impl Cluster {
         }
     }
 
-    /// Applies the next record.
+    /// Updates the cluster state with the next trace record.
     pub(super) fn apply(&mut self, record: &TraceRecord) {
         self.totals.events += 1;
         let at_us = record.at.as_micros();
@@ -351,7 +364,8 @@ impl Cluster {
     fn apply_to_network(&mut self, event: &TraceEvent, at_us: u64) {
         match event {
             TraceEvent::Cut(part) => {
-                // Each partition group has its own record. A different timestamp starts a new partition.
+                // A network partition produces one record per group of nodes, all with the same timestamp. A
+                // different timestamp therefore starts a new partition.
                 if self.cut_at_us != Some(at_us) {
                     (self.cut_at_us, self.groups) = (Some(at_us), Vec::new());
                 }
@@ -372,7 +386,7 @@ impl Cluster {
         self.cut_at_us = None;
     }
 
-    /// Resets a restarted node's membership, and its keys unless `with_data` is set.
+    /// Resets the state of a restarted node. The node keeps its keys only if `with_data` is set.
     fn reset_node(&mut self, node: u32, with_data: bool) {
         let now = &mut self.nodes[node as usize];
         (now.knows_all, now.rounds, now.throttled) = (false, 0, 0);
@@ -401,7 +415,8 @@ impl Cluster {
                 self.totals.bytes += u64::from(*bytes);
             }
             Event::Received { from, kind, bytes, .. } => {
-                // The link may predate the recording, or a failed dial may have been mistaken for its
+                // Receiving a message proves that a connection exists, so count one if none is known. The
+                // connection may be older than the recording, or a failed dial may have been mistaken for its
                 // closing.
                 if let Some(from) = self.roster.index(from).filter(|_| *kind != MessageKind::Hello) {
                     now.links.or_insert_with(from, || 1);
@@ -457,8 +472,9 @@ impl Cluster {
         let before = node.beliefs.insert(of, status);
         node.recorded_active += u32::from(status.is_active());
         node.recorded_active -= u32::from(before.is_some_and(|before| before.is_active()));
-        // A node that others still consider alive is only partitioned. Ignore paused observers, which others
-        // suspect but which suspect no node themselves.
+        // If one node marks a peer as down while another still considers the peer alive, the peer is
+        // partitioned and has not crashed. The opinion of a paused node is stale and is ignored. A node
+        // counts as paused if `who` suspects it but it does not suspect `who`.
         let misses = |who: u32, of: u32| {
             self.nodes[who as usize].beliefs.get(&of).is_some_and(|it| *it != Status::Alive)
         };
@@ -472,9 +488,11 @@ impl Cluster {
         if would_fall && !self.roster.records_lifecycle && (0..self.nodes.len() as u32).any(holds_alive) {
             return;
         }
-        // Live nodes do not record their own crash, so it is inferred from other nodes' views.
+        // Real nodes cannot record their own crash, so a crash is inferred when other nodes mark the node as
+        // down.
         let state = &mut self.nodes[of as usize].state;
-        // If the same generation has later records, the node was only partitioned or paused.
+        // If the node has later trace records without a restart in between, it did not crash. It was only
+        // partitioned or paused.
         let goes_on = || {
             self.roster.runs_us[of as usize]
                 .iter()
@@ -518,10 +536,12 @@ impl Cluster {
         self.writes.back_mut().expect("a write was just pushed")
     }
 
-    /// Handles a visible change of `key`: `node` now has the writes to it that the sender is known to have.
-    /// `before_us` is the time of the key's previous change on `node`.
+    /// Handles a change of `key` that `node` received from the node `from`. Every write to the key that
+    /// `from` is known to have is marked as received by `node`. `before_us` is the time of the key's previous
+    /// change on `node`.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        // A message sent before a restart can arrive after it.
+        // A real node that has just restarted counts as unrecorded, because it may have sent this message
+        // before the restart, when its trace records begin.
         let is_recorded = self.roster.is_recorded(from, at_us)
             && (self.roster.records_lifecycle || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);
@@ -539,13 +559,14 @@ impl Cluster {
         }
         self.writes = writes;
         self.may_miss_writes |= !is_new && !is_recorded;
-        // Return early if possible, because the code below scans all nodes. A node that has just started
-        // receives old writes, not new ones.
+        // Return early if the change cannot be an unknown write, because the code below scans all nodes. A
+        // node that has just started is catching up on old writes, so its changes do not indicate a new one.
         if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
             return;
         }
-        // A lagging node may receive a write that is no longer tracked, or one just recorded by a clock that
-        // is ahead.
+        // Two more cases are not new writes. A lagging node may receive a write that is too old to be in
+        // `self.writes`. The change may also belong to a write that was recorded moments ago by a node whose
+        // clock is ahead.
         let is_since = |us: u64| before_us.is_none_or(|before_us| before_us < us);
         let is_late = self.nodes.iter().any(|now| {
             now.keys.get(key).is_some_and(|(changed_us, _, from)| from.is_none() && is_since(*changed_us))
@@ -556,7 +577,8 @@ impl Cluster {
             write.at_us + CLOCKS_APART_US > at_us && learned_us != Some(write.at_us)
         });
         if !is_late && !is_known {
-            // Only receivers recorded this write, so its writer is down or unreachable.
+            // This is a new write that only its receivers recorded, because the writer is down or
+            // unreachable. Attribute the write to the sender.
             let write = self.written(from, key, at_us, false);
             write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
         }
@@ -569,8 +591,9 @@ impl Cluster {
         (is_restarted || self.roster.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
     }
 
-    /// Compensates for clock offsets between live nodes: a node that received a change from `holder` just
-    /// before `holder` is recorded as having the write is presumed to have it too.
+    /// Marks further nodes as having `write`, to compensate for clock differences between real nodes. If a
+    /// node received a change of the key from `holder` just before `holder` is recorded as having the write,
+    /// that change is assumed to be this write.
     fn presume(&self, write: &mut TrackedWrite, holder: u32, at_us: u64) {
         if self.roster.records_lifecycle {
             return;

@@ -9,16 +9,17 @@ use serde_json::value::RawValue;
 /// Maximum file size. Several copies exist temporarily while a file is passed to the worker.
 pub const BYTES_MAX: u64 = 64_000_000;
 
-/// Maximum number of records read; the rest are skipped. Each uses about 200 bytes.
+/// Maximum number of trace records that are read from a file; the rest are skipped. Each record uses about
+/// 200 bytes of memory.
 pub const RECORDS_MAX: usize = 300_000;
 
 /// A file that starts with this many invalid lines is not a trace.
 const FOREIGN_LINES: u64 = 100;
 
-/// Maximum number of damaged lines reported individually.
+/// Maximum number of unreadable lines in a file for which an individual error is reported.
 const NAMED_MAX: usize = 3;
 
-/// Describes the accepted formats in error messages.
+/// A description of the accepted file formats, which is appended to error messages.
 pub const ACCEPTED: &str = "Replay opens recordings from the Lab's Share dialog, from “rumormill sim run FILE --trace OUT” and \
     from a node's /api/v1/trace. Scenario files saved by the Lab open in the Lab.";
 
@@ -36,7 +37,7 @@ pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a Tra
 /// The contents of a trace file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Read {
-    /// The header, if any.
+    /// The trace header from the file's first line, if it has one.
     pub header: Option<TraceHeader>,
     /// The records in file order.
     pub records: Vec<TraceRecord>,
@@ -79,8 +80,9 @@ impl Read {
                 continue;
             }
             let is_last = lines.peek().is_none();
-            // The file may end within a UTF-8 sequence. Parse from `str` only, because a byte parser would
-            // enlarge the binary.
+            // A truncated file may end in the middle of a UTF-8 sequence, so use the valid prefix of the
+            // line. The line is parsed as `str` because a second JSON parser for bytes would enlarge the
+            // WebAssembly binary.
             let whole = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
             let breaks_off = is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
             if whole.len() < line.len() && !breaks_off {
@@ -114,7 +116,8 @@ impl Read {
             Err(error) if error.is_syntax() || error.is_eof() => {
                 self.damage(format!("line {number}: invalid JSON at column {}", error.column()));
             }
-            // Remove the parser's line number, which is always 1.
+            // Remove the line number from the JSON parser's message. It is always 1, because each line is
+            // parsed separately.
             Err(error) => {
                 let what = error.to_string().replace(" at line 1 column ", " at column ");
                 self.damage(format!("line {number}: {what}"));

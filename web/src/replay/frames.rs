@@ -1,4 +1,5 @@
-//! Builds the Lab's frames from a recording, omitting data that recordings do not contain.
+//! Converts the state of a recording into `Frame` values, the display updates that the Lab's UI renders. Data
+//! that recordings do not contain is omitted.
 
 use super::cluster::{CLOCKS_APART_US, Cluster, TrackedWrite};
 use super::matching::Transfer;
@@ -18,7 +19,7 @@ use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 
 impl Recording {
-    /// Builds a frame with everything that `look` requests.
+    /// Builds a display update for the current playback position, with the data that `look` requests.
     pub fn frame(&mut self, look: &ReportOptions) -> Frame {
         let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.course()));
         let write = self.write(look);
@@ -55,7 +56,7 @@ impl Recording {
         frame
     }
 
-    /// Returns the node table for export.
+    /// Returns the table of all nodes at the current playback position, for export.
     pub fn record(&self) -> Record {
         let suspected = self.cluster.suspected();
         let row = |node: u32| self.row(node, &ReportOptions::default(), suspected[node as usize]);
@@ -69,7 +70,7 @@ impl Recording {
         BranchData { branches: vec![branch], current: 0, samples, done }
     }
 
-    /// Returns the requested write, or the latest one.
+    /// Returns the write that the user selected in `look`, or else the latest write.
     fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
         let writes = &self.cluster.writes;
         let asked = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
@@ -105,7 +106,8 @@ impl Recording {
         };
         let informed = cluster.informed(write);
         let last_us = write.learned.values().map(|learned| learned.at_us).max();
-        // A node that has restarted since may have received the write earlier.
+        // The completion time is valid only if the trace records of every receiver go back to the write. A
+        // node that has restarted since then may have first received the write before its records begin.
         let is_timed =
             || write.is_recorded && write.learned.keys().all(|node| self.roster.covers(*node, write.at_us));
         Spread {
@@ -115,7 +117,8 @@ impl Recording {
             up,
             complete_us: last_us.filter(|_| informed == up && is_timed()),
             hops: write.learned.values().map(|learned| learned.hops).max().unwrap_or(0),
-            // State equality is not recorded, so check that all nodes have every write.
+            // A recording does not say whether the nodes' stores are equal, so the cluster counts as
+            // converged if all running nodes have every tracked write.
             converged: cluster.writes.iter().all(|write| cluster.informed(write) == up),
             owed: false,
             repairs: true,
@@ -172,7 +175,8 @@ impl Recording {
         match &look.view {
             ViewRequest::Nothing => ViewData::Nothing,
             ViewRequest::Links | ViewRequest::Propagation => {
-                // The writer remains the root regardless of its state.
+                // The writer is always the root of the propagation tree, even if it has crashed or lost its
+                // data.
                 let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
                 ViewData::Propagation(nodes.map(parent).collect())
             }
@@ -188,7 +192,8 @@ impl Recording {
         first..first.saturating_add(MATRIX_NODES_MAX).min(self.roster.names.len() as u32)
     }
 
-    /// Returns `true` if the node is running and covered by the recording.
+    /// Returns `true` if the node is running and the recording contains its events at the current playback
+    /// position.
     fn is_recorded_now(&self, node: u32) -> bool {
         self.roster.covers(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
     }
@@ -239,14 +244,16 @@ impl Recording {
         }
     }
 
-    /// Returns the recorded nodes' views of `node`.
+    /// Returns the other running nodes that have trace records, grouped by the membership status that they
+    /// have for `node`.
     fn peer_views(&self, node: u32) -> Vec<StatusGroup> {
         let observers =
             (0..self.roster.names.len() as u32).filter(|who| *who != node && self.is_recorded_now(*who));
         counted(observers.map(|who| (&self.roster.names[who as usize], self.cluster.belief(who, node))))
     }
 
-    /// Returns a node's faults. Slow paths are not recorded.
+    /// Returns the faults that were injected on a node. Delays on individual links are omitted, because
+    /// recordings do not contain them.
     fn trouble(&self, node: u32) -> NodeFaults {
         let now = &self.cluster.nodes[node as usize];
         let name = |node: u32| self.roster.names[node as usize].clone();
@@ -339,7 +346,7 @@ fn line(cluster: &Cluster, write: &TrackedWrite) -> WriteLine {
 fn flight(id: u64, way: &Transfer) -> Flight {
     let travels_us = way.ends_us.saturating_sub(way.sent_us);
     Flight {
-        // The node count is below 65,536.
+        // Node indices fit in `u16`, because a recording has at most `NODES_MAX` nodes.
         from: way.from as u16,
         to: way.to as u16,
         sent_us: way.sent_us,
@@ -353,18 +360,21 @@ fn flight(id: u64, way: &Transfer) -> Flight {
 /// Maximum number of messages searched for the one that delivered a write.
 const WAYS_BACK_MAX: usize = 20_000;
 
-/// Returns the hops from the writer to `node`.
+/// Returns the hops by which `write` travelled from its writer to `node`.
 fn path(write: &TrackedWrite, node: u32, ways: &[Transfer]) -> Vec<Hop> {
     let mut path: Vec<Hop> = Vec::new();
     let mut to = node;
     while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
-        // A node that lost its data has received the write again, and its earlier receipt is not kept.
+        // Stop if the path loops, or if a sender appears to have received the write after forwarding it. That
+        // happens when a node lost its data and received the write again, because only the latest arrival is
+        // stored.
         if path.iter().any(|hop| hop.to == to || hop.at_us + CLOCKS_APART_US < learned.at_us) {
             break;
         }
         let (from, at_us) = (learned.from, learned.at_us);
         let is_it = |way: &&Transfer| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
-        // Search backwards from the last message sent before the receipt.
+        // Find the message that delivered the write, searching backwards from the last message sent before
+        // the write arrived.
         let sent = ways.partition_point(|way| way.sent_us <= at_us);
         let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
         path.push(Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) });

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// Returns a live-style recording without the records of node `untold`, with clocks offset by `ahead_us`.
+/// Simulates `scenario` and returns a recording like one from real nodes, together with the simulator. The
+/// recording omits the events of node `untold`, and each node's clock is ahead by its entry in `ahead_us`.
 fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording, Sim) {
     let mut sim = Sim::new(scenario.clone()).expect("a valid scenario");
     sim.keep_trace(u32::MAX);
@@ -84,7 +85,7 @@ fn crashed_writer_is_inferred_from_receivers() {
 
 #[test]
 fn clock_offsets_do_not_hide_received_writes() {
-    // Test both a writer that has crashed and one that has records.
+    // Node 4 crashes and has no trace records, whereas node 1 has records. Test each as the writer.
     for writer in [4, 1] {
         for (seed, apart_us) in [(1, 300), (2, 5_000), (3, 60_000), (4, 5_000)] {
             let scenario = last_words(writer, 25, apart_us, seed);
@@ -101,7 +102,7 @@ fn clock_offsets_do_not_hide_received_writes() {
 fn partitioned_nodes_lack_write_of_crashed_node() {
     for seed in 1..=5 {
         let mut scenario = last_words(4, 1, 0, seed);
-        // Node 0 receives the write directly, because it is the last node's successor.
+        // Node 0 follows the writer, node 4, on the ring, so it receives the write directly.
         let cut = Act::Partition { groups: vec![vec![1, 2], vec![0, 3, 4]] };
         scenario.acts.insert(0, Timed { at_us: Duration::from_secs(1), act: cut });
         let (mut recording, sim) = remembered(&scenario, 4, &[]);

@@ -1,4 +1,4 @@
-//! The node inspector's content for recordings.
+//! The content of the panel that shows the details of a selected node in a recording.
 
 use crate::format::{bytes, group};
 use crate::lab::wire::protocol::{EntryLine, NodeInternals};

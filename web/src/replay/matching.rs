@@ -1,16 +1,16 @@
-//! Matches send records with their receive or loss records.
+//! Matches the trace record of each sent message with the record of its arrival or loss.
 //!
 //! Handshakes are ambiguous: they have no sequence number, their sender may not know the receiver yet, and
-//! they can overtake each other. An arrival is therefore matched with the newest candidate. The send time may
-//! then be too late, but a message is never shown in flight when it was not. The same rule handles sequence
-//! numbers that are reused after a restart.
+//! they can overtake each other. An arrival is therefore matched with the most recent send that fits. The
+//! send time may then be too late, but a message is never shown in flight when it was not. The same rule
+//! handles sequence numbers that are reused after a restart.
 
 use rumormill_core::event::{Event, Fate, TraceEvent};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Cause, MessageKind, NodeId, TraceRecord};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A message with both ends recorded.
+/// A message for which both the send and the arrival or loss were recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Transfer {
     pub(super) from: u32,
@@ -25,20 +25,21 @@ pub(super) struct Transfer {
     pub(super) lost: Option<Fate>,
 }
 
-/// All messages in send order.
+/// The matched messages of a recording, in the order in which they were sent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transfers {
     pub(super) ways: Vec<Transfer>,
-    /// The number of messages with only one end recorded.
+    /// The number of messages for which only the send, or only the arrival or loss, was recorded.
     pub(super) halves: u64,
-    /// The longest transit time.
+    /// The longest time that any message was in flight.
     pub(super) longest_us: u64,
 }
 
-/// Sender, receiver if recorded, sequence number and kind.
+/// The fields that identify a message: its sender, its receiver if recorded, its sequence number and its
+/// kind.
 type Key = (u32, Option<u32>, u64, MessageKind);
 
-/// Pairs sends with receipts and losses.
+/// Pairs the trace record of each sent message with the record of its arrival or loss.
 pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Transfers {
     let mut open: BTreeMap<Key, VecDeque<Transfer>> = BTreeMap::new();
     let mut ways = Transfers::default();
@@ -93,7 +94,8 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
     ways
 }
 
-/// Returns `true` if the handshake's receiver dialled the link, as shown by the link-up record that follows.
+/// Returns `true` if `greeting` records a received handshake on a connection that the receiver dialled. The
+/// `LinkUp` event in the `next` record says which side dialled.
 fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
     let TraceEvent::Node(Event::Received { from, kind: MessageKind::Hello, .. }) = &greeting.event else {
         return false;
@@ -105,8 +107,8 @@ fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
     })
 }
 
-/// Returns the newest candidate but removes the oldest, so that later matches are never older than the true
-/// send.
+/// Returns the most recent of the unmatched sends in `open`, but removes the oldest. This ensures that no
+/// later arrival is matched with a send time earlier than its true one.
 fn newest(open: &mut VecDeque<Transfer>) -> Option<Transfer> {
     let newest = open.back().copied();
     open.pop_front();

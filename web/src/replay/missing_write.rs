@@ -11,7 +11,8 @@ use crate::lab::wire::protocol::NodeState;
 use rumormill_core::Status;
 use rumormill_core::event::{Event, TraceEvent};
 
-/// Maximum number of records searched for the arrival, because this runs several times per second.
+/// Maximum number of upcoming trace records that are searched for the arrival of a write. The search is
+/// limited because it runs several times per second.
 const AHEAD_MAX: usize = 50_000;
 
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
@@ -54,7 +55,8 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
             "No running node has the write: all nodes that had it have stopped.".into(),
         );
     }
-    // Real nodes cannot observe a partition, only unresponsive peers.
+    // Recordings of real nodes contain no partition events, so a partition is inferred from nodes that
+    // suspect each other.
     let suspects = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
     if !recording.roster.records_lifecycle && holders().all(|holder| suspects(node, holder)) {
         return (
@@ -108,7 +110,8 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))
 }
 
-/// Describes what happens next according to the later records.
+/// Describes when the write's key next changes on `node`, according to the trace records after the playback
+/// position.
 fn next(recording: &Recording, write: &TrackedWrite, node: u32, reason: Reason) -> String {
     if reason == Reason::NoHolder {
         return "None. The write was lost.".into();

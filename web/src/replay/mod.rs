@@ -1,5 +1,6 @@
-//! Replay: plays a recording in the Lab's workspace. The worker parses the file, reconstructs the cluster and
-//! produces Lab frames. The UI adds a panel that describes the file.
+//! The Replay section, which plays a recording with the same UI as the Lab (the simulator). A Web Worker
+//! parses the file, reconstructs the cluster's state and sends display updates to the UI. The UI adds a panel
+//! that describes the file.
 
 pub mod file;
 mod matching;

@@ -1,4 +1,4 @@
-//! The recording summary panel and Replay's empty state.
+//! The panel that summarises a recording, and the placeholder shown while no recording is open.
 
 use super::file::BYTES_MAX;
 use crate::browser::files::{self, Given};
@@ -32,7 +32,7 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// Renders the state before a recording is opened.
+/// Renders the placeholder that is shown until a recording is opened.
 pub fn no_recording(on_file: &Callback<Given>) -> Html {
     html! {
         <section class="panel replay-empty" aria-label="No recording" data-testid="replay-empty">
@@ -55,7 +55,7 @@ pub fn no_recording(on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// Renders a recording's summary and its gaps.
+/// Renders the panel that summarises a recording and lists the data missing from it.
 pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> Html {
     html! {
         <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
@@ -102,7 +102,8 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
     facts
 }
 
-/// Returns the wall-clock time at `at_us` in a live recording.
+/// Returns the time of day at `at_us` after the start of a recording, or `None` if the recording uses
+/// simulated time.
 pub fn time_of_day(recorded: &Recorded, at_us: u64) -> Option<String> {
     recorded
         .first_us

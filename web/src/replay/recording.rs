@@ -13,34 +13,38 @@ use rumormill_core::{Instant, NodeId, TraceRecord};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// Initial number of records between snapshots, which bounds the work for a seek.
+/// Initial number of trace records between snapshots of the cluster state. Seeking backwards replays the
+/// records since the nearest snapshot, so this bounds its cost.
 const SPACING: usize = 10_000;
 
-/// Maximum number of items in all snapshots, about 100 MB. Above this, every second snapshot is dropped.
+/// Maximum number of items in all snapshots of the cluster state, which corresponds to about 100 MB. Above
+/// this limit, every second snapshot is dropped.
 const SNAPSHOTS_WEIGHT_MAX: usize = 3_000_000;
 
-/// Maximum number of nodes shown.
+/// Maximum number of nodes in a recording. Larger recordings are rejected.
 pub const NODES_MAX: usize = 10_000;
 
-/// The number of chart samples.
+/// The approximate number of points at which a recording is sampled for the charts.
 const SAMPLES: u64 = 1_500;
 
-/// Timestamps above this are wall-clock times rather than simulated times.
+/// Maximum length of a recording. If the first timestamp is larger than this, the recording is taken to use
+/// wall-clock time instead of simulated time.
 const RUN_US_MAX: u64 = 30 * 24 * 3_600_000_000;
 
-/// The round length assumed if no node recorded two rounds.
+/// The length of a gossip round that is assumed if no node recorded two rounds.
 const ROUND_US: u64 = 1_000_000;
 
-/// A node first mentioned this long before being reported as new is not a joining node.
+/// The time margin for deciding whether a node joined during a recording. A node did not join if the
+/// recording mentions it at least this long before a peer reports it as a new member.
 const NEW_US: u64 = 1_000_000;
 
-/// Live recordings longer than this open near the last write.
+/// If a recording of real nodes is longer than this, playback starts just before its last write.
 const LONG_US: u64 = 30_000_000;
 
-/// How long before that write playback starts.
+/// How long before the last write the playback of a long recording starts.
 const BEFORE_WRITE_US: u64 = 200_000;
 
-/// Explains when live nodes record messages.
+/// The explanation shown to the user when a recording of real nodes lacks messages.
 const TRACED_WHILE: &str =
     "nodes trace messages only while observed or at log level debug, and evict them first.";
 
@@ -54,16 +58,17 @@ pub struct Recording {
     pub(super) ways: Transfers,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
-    /// Snapshots: record count, weight and state.
+    /// Snapshots for seeking. Each has the number of trace records applied, its estimated size in items, and
+    /// the cluster state.
     snapshots: Vec<(usize, usize, Cluster)>,
     snapshots_weight_max: usize,
     /// The number of records between snapshots.
     spacing: usize,
     pub(super) cluster: Cluster,
-    /// The number of records applied.
+    /// The number of trace records applied so far, which is also the index of the next record.
     at: usize,
     pub(super) now_us: u64,
-    /// The number of records sent to the UI.
+    /// The number of trace records already sent to the UI's event list.
     sent_records: usize,
     pub(super) turned_us: Option<u64>,
     /// Whether the chart data has yet to be sent to the UI.
@@ -168,7 +173,7 @@ impl Recording {
         self.records.get(self.at).map(|record| record.at.as_micros())
     }
 
-    /// Advances to `to_us`.
+    /// Advances playback to the time `to_us`, applying all trace records up to it.
     pub fn advance(&mut self, to_us: u64) {
         while self.next_us().is_some_and(|next_us| next_us <= to_us) {
             self.apply_next();
@@ -230,7 +235,9 @@ impl Recording {
         }
     }
 
-    /// Makes the UI discard later events, and resends those of the current microsecond.
+    /// Updates the UI's event list after playback has moved backwards. The UI is told to discard all events
+    /// from the current microsecond onwards, and the events already applied in that microsecond are sent
+    /// again.
     fn turn(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
         self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
@@ -238,7 +245,7 @@ impl Recording {
         self.sent_records = self.sent_records.min(if self.now_us == 0 { self.at } else { sent_records });
     }
 
-    /// Applies all records once to build the charts and snapshots.
+    /// Applies all trace records once, to collect the chart samples and the snapshots for seeking.
     fn play_through(&mut self) {
         let every_us = (self.end_us() / SAMPLES).max(1_000);
         let mut due_us = 0;
@@ -259,7 +266,8 @@ impl Recording {
 
     fn keep(&mut self) {
         self.snapshots.push((self.at, self.cluster.weight(), self.cluster.clone()));
-        // The initial snapshot is always kept.
+        // Drop every second snapshot until the total size is within the limit. The initial snapshot is always
+        // kept.
         while self.snapshots.len() > 1
             && self.snapshots.iter().map(|(_, weight, _)| weight).sum::<usize>() > self.snapshots_weight_max
         {
@@ -310,7 +318,8 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
                 | Event::Throttled { to: peer, .. } => _ = name(&Some(peer.clone())),
                 Event::Member { id, was, .. } => {
                     let first_us = name(&Some(id.clone()));
-                    // A joining node is new to an established node and was not mentioned earlier.
+                    // The member joined during the recording if a node that had been recorded for a while
+                    // sees it for the first time, and no much earlier record mentions it.
                     if was.is_none() && observer_us + NEW_US < at_us && first_us + NEW_US > at_us {
                         newcomers.push(id);
                     }
@@ -331,7 +340,8 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
             }
         }
     }
-    // A node's trace endpoint returns no header.
+    // Only simulations record starts and crashes. A file without a header comes from a real node's
+    // `/api/v1/trace` endpoint.
     let records_lifecycle = header.is_some_and(|header| !header.live);
     let mut joins_later = vec![false; names.len()];
     for node in newcomers.into_iter().filter_map(|id| names.binary_search(id).ok()) {
@@ -347,7 +357,8 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
     }
 }
 
-/// Describes the missing data and its effect on the display.
+/// Returns messages for the user that describe the data missing from a recording and how that affects the
+/// display.
 fn gaps(
     read: &Read,
     records: &[TraceRecord],
@@ -417,7 +428,8 @@ fn gaps(
     gaps
 }
 
-/// Returns long intervals without messages. A running node sends every round, so these were not traced.
+/// Returns the formatted start and end of each long interval without recorded messages. A running node sends
+/// messages in every gossip round, so message tracing must have been off during these intervals.
 fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
     let long_us = 5 * round_us(records);
     let is_message =
@@ -435,7 +447,7 @@ fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
     spans
 }
 
-/// Estimates the round length from one node's first two rounds.
+/// Estimates the length of a gossip round from the first two rounds of one node.
 fn round_us(records: &[TraceRecord]) -> u64 {
     let mut first: Map<&NodeId, u64> = Map::new();
     for record in records {
@@ -449,7 +461,7 @@ fn round_us(records: &[TraceRecord]) -> u64 {
     ROUND_US
 }
 
-/// Converts a record to an operation for the time bar's marks.
+/// Converts a trace record of a fault or write into an operation, which the UI marks on the playback slider.
 fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> {
     let node = record.node.as_ref().and_then(|id| roster.index(id));
     let operation = match (&record.event, node) {
@@ -468,7 +480,8 @@ fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> 
             Operation::Write { node, key: key.as_str().to_owned(), value: what.clone() }
         }
         (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: roster.index(to)? },
-        // Each group has a record, but none identifies the new group.
+        // A partition has one trace record per group of nodes, and none of them says which group was split
+        // off. The node list is therefore left empty.
         (TraceEvent::Cut(_), _) => Operation::Cut(Vec::new()),
         (TraceEvent::Node(Event::Stopped), Some(node)) => Operation::Leave(node),
         (TraceEvent::Healed, _) => Operation::Heal,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 #[path = "inference_tests.rs"]
 mod inference;
 
-/// Runs a scenario and returns its trace file and the final simulator.
+/// Runs a scenario to its end, and returns the contents of its trace file and the simulator.
 fn traced(scenario: &Scenario) -> (String, Sim) {
     let mut sim = Sim::new(scenario.clone()).expect("a valid scenario");
     sim.keep_trace(u32::MAX);
@@ -24,7 +24,8 @@ fn traced(scenario: &Scenario) -> (String, Sim) {
     (text, sim)
 }
 
-/// Ten nodes with a write, a crash, a partition and a second write on one side.
+/// Returns a ten-node scenario with a write, a crash, a network partition, and a second write on one side of
+/// the partition.
 fn eventful() -> Scenario {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let set = |node, value: &str| Act::Set { node, key: "color".into(), value: value.into() };
@@ -221,14 +222,16 @@ fn in_flight_messages_match_simulator() {
             .map(|flight| (flight.from.into(), flight.to.into(), flight.sent_us))
             .filter(|flight| there.contains(flight) || !greeting(flight.0, flight.1))
             .collect();
-        // The recording already accounts for losses that occur later, at the receiver or with the link.
+        // The recording may show fewer messages than the simulator. It already knows which ones will be lost
+        // later, at the receiver or when their connection closes.
         assert!(here.is_subset(&there), "at {ms} ms: {here:?} and {there:?}");
         seen += here.len();
     }
     assert!(seen > 50, "{seen}");
 }
 
-/// Ten nodes with a temporary partition, which closes links and loses messages in flight.
+/// Returns a ten-node scenario with a temporary partition, which closes connections and loses messages in
+/// flight.
 fn cut_and_healed(seed: u64) -> Scenario {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let groups = vec![vec![0, 1, 2, 3, 4], vec![5, 6, 7, 8, 9]];
@@ -244,7 +247,8 @@ fn cut_and_healed(seed: u64) -> Scenario {
 
 #[test]
 fn partition_and_heal_produce_no_phantom_messages() {
-    // Counts the samples with a handshake in flight, and how many of them the recording detects.
+    // Summed over all sampled times, `all` counts the handshakes in flight in the simulator, and `held`
+    // counts those that the recording shows.
     let (mut held, mut all) = (0, 0);
     for seed in 1..=8 {
         let scenario = cut_and_healed(seed);
@@ -303,7 +307,8 @@ fn state_is_independent_of_seek_order() {
             || ReportOptions { node: Some(3), ..look(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
-        // The lines sent along the way differ, so compare only the last.
+        // The two recordings took different routes to this time and so return different event lists. Compare
+        // only the last event.
         let lines = [&mut one, &mut other].map(|frame| {
             std::mem::take(&mut frame.text.as_mut().expect("the data was requested").lines).last().cloned()
         });
@@ -407,7 +412,7 @@ fn state_before_restart_is_unknown() {
         let of = format!(r#"{{"id":"{id}","incarnation":1,"status":"alive","was":null}}"#);
         told(at, "a", &format!(r#"{{"node":{{"member":{of}}}}}"#))
     };
-    // All three have the write. The third then restarts and loses its earlier records.
+    // All three nodes receive the write. Node "c" then restarts, which discards its earlier trace records.
     let lines = [
         member(1_000, "b"),
         member(2_000, "c"),

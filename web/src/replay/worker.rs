@@ -1,10 +1,10 @@
-//! Replay's worker. It implements the read-only commands of the Lab's protocol for a recording and does not
-//! depend on browser APIs.
+//! The Web Worker logic that plays a recording. It handles the read-only commands that the Lab's UI sends to
+//! a simulation worker, and does not depend on browser APIs.
 
 use super::recording::Recording;
 use crate::lab::wire::protocol::{self, Command, Report};
 
-/// The worker's state.
+/// The state of the Web Worker that plays recordings.
 pub struct Player {
     clock: Box<dyn Fn() -> f64>,
     recording: Option<Recording>,

@@ -1,39 +1,44 @@
-//! Coverage percentiles over many runs of one setup.
+//! Percentiles of a write's coverage, the fraction of nodes that have it, over many simulation runs with
+//! different random seeds.
 
 use super::outcome::Outcome;
 use crate::draw::chart::{Plot, area_between, path};
 use rumormill_core::sort::{sort, sort_by};
 
-/// Statistics over many runs.
+/// Statistics on how a write propagates, over many simulation runs. Charts show them as a shaded band.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Band {
-    /// Microseconds since the write, and the 5th, 50th and 95th percentiles of coverage.
+    /// The points of the chart. Each has the microseconds since the write, and the 5th, 50th and 95th
+    /// percentiles of the fraction of nodes that have the write.
     pub points: Vec<(u64, [f32; 3])>,
     pub runs: u32,
-    /// The number of runs that reached all nodes.
+    /// The number of simulation runs in which the write reached all nodes.
     pub reached: u32,
-    /// The 5th, 50th and 95th percentiles of the duration of complete runs.
+    /// The 5th, 50th and 95th percentiles of the time that the write took to reach all nodes, over the
+    /// simulation runs in which it did.
     pub took_us: Option<[u64; 3]>,
-    /// The seed and duration of the worst run: the one with the lowest coverage, or the slowest if all
-    /// completed.
+    /// The random seed and propagation time of the worst simulation run. That is the run in which the write
+    /// reached the fewest nodes, or the slowest run if it always reached all nodes.
     pub worst_run: (u64, Option<u64>),
 }
 
-/// The number of runs per band; enough for stable percentiles.
+/// The number of simulation runs from which the percentiles are computed. This is enough to make them stable.
 pub const RUNS: u64 = 100;
 
-/// The number of samples per band; finer than the chart displays.
+/// The number of time steps at which the percentiles are computed. This is finer than the chart can display.
 const POINTS: u64 = 160;
 
 const PARTS: [f64; 3] = [0.05, 0.5, 0.95];
 
 impl Band {
-    /// Returns the coverage over time at the 5th, 50th and 95th percentiles.
+    /// Returns three curves of the fraction of nodes that have the write over time: the 5th, 50th and 95th
+    /// percentiles.
     pub fn percentiles(&self) -> [Vec<(u64, f32)>; 3] {
         [0, 1, 2].map(|rank| self.points.iter().map(|(at_us, parts)| (*at_us, parts[rank])).collect())
     }
 
-    /// Returns SVG paths for the 5th to 95th percentile area and the median, extended to the plot's end.
+    /// Returns two SVG paths: the area between the 5th and 95th percentiles, and the median line. Both extend
+    /// to the right edge of `plot`.
     pub fn paths(&self, plot: &Plot) -> [String; 2] {
         let [low, median, high] =
             self.percentiles().map(|values| plot.hold(plot.curve(&values), plot.end_us));
@@ -47,12 +52,12 @@ fn covered_at(outcome: &Outcome, at_us: u64) -> f32 {
     after.checked_sub(1).map_or(0.0, |step| outcome.steps[step].1)
 }
 
-/// Returns the time and coverage of the last change.
+/// Returns the time at which the fraction of nodes with the write last changed, and its final value.
 fn end(outcome: &Outcome) -> (u64, f32) {
     outcome.steps.last().copied().unwrap_or_default()
 }
 
-/// Computes the band, or returns `None` if there are no runs.
+/// Computes the percentiles over `outcomes`, or returns `None` if there are no outcomes.
 pub fn band(outcomes: &[Outcome]) -> Option<Band> {
     let worst_run = outcomes.iter().max_by(|a, b| {
         let rank = |outcome: &Outcome| (outcome.took_us.is_none(), outcome.took_us.unwrap_or(0));
@@ -92,7 +97,7 @@ pub fn median(values: &mut [u64]) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// Returns a run in which all nodes receive the write after `took_ms`.
+    /// Returns the outcome of a simulation run in which all nodes receive the write after `took_ms`.
     fn outcome(seed: u64, took_ms: u64) -> Outcome {
         let took_us = took_ms * 1_000;
         Outcome { seed, steps: vec![(0, 0.1), (took_us, 1.0)], took_us: Some(took_us), ..Outcome::default() }

@@ -1,4 +1,5 @@
-//! Background simulation runs: planning, scheduling on workers, statistics and the seed sweep.
+//! Runs many simulations with different random seeds in Web Workers, and computes statistics over their
+//! results.
 
 pub mod plan;
 pub mod outcome;

@@ -1,31 +1,32 @@
-//! Computes the propagation and cost of a run's write from its worker's frames.
+//! Computes how fast a write propagated in one simulation run and how much traffic it caused, from the
+//! worker's progress reports.
 
 use crate::lab::wire::protocol::{Frame, Sample, Spread};
 use crate::lab::wire::series::Series;
 
-/// The propagation of one run's write.
+/// The result of one simulation run: how the measured write propagated.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
     pub seed: u64,
-    /// Coverage steps: microseconds since the write and the fraction of nodes that have it. The first step is
-    /// at 0.
+    /// The write's progress, as pairs of microseconds since the write and the fraction of nodes that have it.
+    /// The first pair is at time 0.
     pub steps: Vec<(u64, f32)>,
     /// Microseconds until all running nodes had the write; `None` if they never did.
     pub took_us: Option<u64>,
     /// The number of running nodes that did not receive the write.
     pub missed: u32,
     pub up: u32,
-    /// Bytes sent between the write and its last receipt.
+    /// The number of bytes that the cluster sent from the time of the write until the last node received it.
     pub bytes: u64,
 }
 
-/// A run in progress.
+/// The data collected so far from a simulation run that is in progress.
 #[derive(Debug)]
 pub struct Progress {
-    /// The last frame.
+    /// The most recent progress report from the simulation worker.
     pub frame: Frame,
     series: Series,
-    /// The outcome at completion. Later traffic is ignored.
+    /// The outcome at the time when the write reached all nodes. Traffic after that time is ignored.
     complete: Option<Outcome>,
 }
 
@@ -36,7 +37,7 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Applies a frame of a run whose tracked write occurs at `write_us`.
+    /// Adds a progress report from the simulation worker. `write_us` is the time of the write being measured.
     pub fn take(&mut self, frame: Frame, write_us: u64) {
         self.series.extend(&frame.samples, &frame.done);
         self.frame = frame;
@@ -44,7 +45,8 @@ impl Progress {
             && self.frame.spread.since_us >= Some(write_us)
             && let Some(complete_us) = self.frame.spread.complete_us
         {
-            // Each receipt has a sample; find the last node's.
+            // The simulator takes a sample whenever a node receives the write. Find the sample for the last
+            // node.
             let samples = self.series.samples();
             let last = samples.iter().position(|it| it.at_us >= complete_us && it.informed == it.up);
             self.complete = last.map(|last| outcome(&self.frame.spread, &samples[..=last]));
@@ -67,7 +69,8 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     let Spread { informed, up, .. } = *spread;
     let missed = up.saturating_sub(informed);
     let Some(since_us) = spread.since_us else { return Outcome { missed, up, ..Outcome::default() } };
-    // Among samples at the write's time, the first precedes the write and the last follows it.
+    // Several samples can have the same timestamp as the write. The first of them was taken before the write,
+    // and the last one after it.
     let before = samples.partition_point(|sample| sample.at_us < since_us);
     let after = samples.partition_point(|sample| sample.at_us <= since_us).saturating_sub(1);
     let bytes = |sample: Option<&Sample>| sample.map_or(0, |sample| sample.bytes);
@@ -80,11 +83,13 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     }
     let took_us = spread.complete_us.map(|at_us| at_us.saturating_sub(since_us));
     if let Some(took_us) = took_us {
-        // Use the exact completion time, because the samples may have been thinned.
+        // End the curve at the exact completion time, because the sample for that time may have been dropped
+        // to limit the number of samples.
         steps.retain(|(at_us, _)| *at_us < took_us);
         steps.push((took_us, 1.0));
     }
-    // The first sample with the final count marks the last receipt.
+    // Count bytes only until the last node received the write, which is the first sample with the final
+    // number of informed nodes.
     let last = after + samples[after..].partition_point(|sample| sample.informed < informed);
     let bytes = bytes(samples.get(last)).saturating_sub(bytes(samples.get(before.min(after))));
     Outcome { seed: 0, steps, took_us, missed, up, bytes }

@@ -1,20 +1,21 @@
-//! A cluster and script, normalised for repeated runs with different seeds.
+//! A simulated cluster and its timed actions, prepared for repeated runs with different random seeds.
 
 use crate::lab::wire::operation::is_write;
 use crate::lab::wire::protocol::Operation;
 use rumormill_core::sort::sort_by;
 use rumormill_sim::Scenario;
 
-/// The time of the write that is added to a script without one.
+/// The time of the write that is added to a simulation whose actions include no write.
 const WRITE_US: u64 = 500_000;
 
-/// Gossip intervals after which an incomplete run stops; several times what ten thousand nodes need.
+/// The number of gossip intervals after which a simulation stops if its write has not reached all nodes. This
+/// is several times what ten thousand nodes need.
 const INTERVALS_MAX: u64 = 60;
 
-/// Minimum time before an incomplete run stops.
+/// Minimum time that a simulation continues after its last action if its write has not reached all nodes.
 const LENGTH_MIN_US: u64 = 20_000_000;
 
-/// A cluster and its script, independent of the seed.
+/// A simulated cluster and its timed actions, without a random seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     scenario: Scenario,
@@ -22,8 +23,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Creates a plan that tracks a single write. Only the script's first write is kept; if there is none,
-    /// node 0 writes.
+    /// Creates a plan that measures a single write. Only the first write in `script` is kept. If there is
+    /// none, a write on node 0 is added.
     pub fn new(scenario: &Scenario, script: &[(u64, Operation)]) -> Self {
         let mut script = script.to_vec();
         sort_by(&mut script, |(a, _), (b, _)| a.cmp(b));
@@ -36,12 +37,12 @@ impl Plan {
         Self::whole(scenario, script)
     }
 
-    /// Creates a plan from an unmodified script. Its last write is tracked.
+    /// Creates a plan that keeps all actions in `script` and measures the last write.
     pub fn whole(scenario: &Scenario, script: Vec<(u64, Operation)>) -> Self {
         Self { scenario: Scenario { seed: 0, ..scenario.clone() }, script }
     }
 
-    /// Returns the time of the tracked write.
+    /// Returns the time of the write whose propagation is measured.
     pub fn write_us(&self) -> u64 {
         let writes = self.script.iter().filter(|(_, operation)| is_write(operation));
         writes.map(|(at_us, _)| *at_us).max().unwrap_or(0)
@@ -52,14 +53,14 @@ impl Plan {
         (Scenario { seed, ..self.scenario.clone() }, self.script.clone())
     }
 
-    /// Returns the time at which an incomplete run stops.
+    /// Returns the simulated time at which a run stops even if its write has not reached all nodes.
     pub fn end_us(&self) -> u64 {
         let last_us = self.script_end_us().max(WRITE_US);
         let interval_us = self.scenario.tuning.interval_us.as_micros();
         last_us.saturating_add((interval_us.saturating_mul(INTERVALS_MAX)).max(LENGTH_MIN_US))
     }
 
-    /// Returns the time of the last action. No run stops earlier.
+    /// Returns the time of the last scripted action. A simulation run never stops before this time.
     pub fn script_end_us(&self) -> u64 {
         self.script.iter().map(|(at_us, _)| *at_us).max().unwrap_or(0)
     }

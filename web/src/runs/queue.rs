@@ -1,39 +1,41 @@
-//! Schedules runs and collects their outcomes, without I/O. Each worker has at most one outstanding command.
+//! Assigns simulation runs to workers and collects their outcomes, without I/O. Each worker has at most one
+//! outstanding command.
 
 use super::outcome::{Outcome, Progress};
 use super::plan::Plan;
 use crate::lab::wire::protocol::{Command, Frame, ReportOptions};
 
-/// Simulated time between checks for completion.
+/// The simulated time by which a worker advances between checks of whether the write has reached all nodes.
 const STRIDE_US: u64 = 2_000_000;
 
-/// A plan index and a seed.
+/// One simulation run: an index into the queue's plans, and a random seed.
 type Job = (usize, u64);
 
-/// A worker and its run.
+/// The simulation run that is assigned to one worker, and its progress.
 #[derive(Debug, Default)]
 struct Slot {
     job: Option<Job>,
     progress: Progress,
-    /// Whether a response is pending.
+    /// Whether the worker has yet to respond to its last command.
     waits: bool,
 }
 
-/// Plans, each to be run with `seeds` seeds.
+/// A queue of simulation runs. Each plan is run once with each random seed from 1 to `seeds`.
 #[derive(Debug, Default)]
 pub struct Queue {
     plans: Vec<Plan>,
     seeds: u64,
     slots: Vec<Slot>,
-    /// A run counter across all workers, used to detect stale frames.
+    /// The ID of the most recently started simulation run. IDs are unique across workers, so late reports
+    /// from a cancelled run can be ignored.
     run: u32,
-    /// The outcomes of each plan.
+    /// For each plan, the outcomes of its finished simulation runs.
     outcomes: Vec<Vec<Outcome>>,
 }
 
 impl Queue {
-    /// Schedules `plans` with seeds 1 to `seeds`. Returns `true` if they changed; earlier outcomes are then
-    /// discarded, and the caller must terminate the workers.
+    /// Schedules each of `plans` with the random seeds 1 to `seeds`. Returns `true` if this differs from the
+    /// current schedule. Earlier outcomes are then discarded, and the caller must terminate the workers.
     pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         if self.plans == plans && self.seeds == seeds {
             return false;
@@ -99,15 +101,15 @@ impl Queue {
         commands
     }
 
-    /// Returns the next job. All plans run with one seed before the next seed starts, so each has early
-    /// results.
+    /// Returns the next plan and seed to simulate. Every plan runs with one seed before any plan starts the
+    /// next seed, so that all plans have preliminary results early.
     fn draw(&self) -> Option<Job> {
         let is_done = |(plan, seed): Job| self.outcomes[plan].iter().any(|outcome| outcome.seed == seed);
         let is_new = |job: &Job| !is_done(*job) && !self.slots.iter().any(|slot| slot.job == Some(*job));
         (1..=self.seeds).flat_map(|seed| (0..self.plans.len()).map(move |plan| (plan, seed))).find(is_new)
     }
 
-    /// Applies a worker's frame. Returns `true` if it completes a run.
+    /// Handles a progress report from a worker. Returns `true` if the worker's simulation run has finished.
     pub fn take(&mut self, worker: usize, frame: Frame) -> bool {
         let Some(slot) = self.slots.get_mut(worker).filter(|slot| slot.progress.frame.run == frame.run)
         else {
@@ -158,7 +160,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// Covers the case where thinning drops the samples of the last step.
+    /// The curve must end at 100% even if the last samples were dropped to limit the number of samples.
     #[test]
     fn curve_reaches_full_coverage_after_short_propagation() {
         let setup = Setup { variation: Variation::LongTail, ..Setup::default() };

@@ -1,5 +1,5 @@
-//! The sweep component. It reruns the Lab's setup with other seeds to produce a percentile band for the
-//! coverage chart and find the worst seed.
+//! The seed sweep: a component that repeats the Lab's simulation with many random seeds. It finds the worst
+//! seed, and computes percentiles for the chart of how many nodes have a write.
 
 use super::band::{Band, RUNS, band};
 use super::plan::Plan;
@@ -13,23 +13,24 @@ use yew::prelude::*;
 /// Maximum number of workers, to limit memory use.
 const WORKERS_MAX: usize = 4;
 
-/// The number of runs between updates of the band.
+/// The number of finished simulation runs between updates of the percentiles in the chart.
 const BAND_EVERY: u64 = 5;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SweepProps {
-    /// The current setup.
+    /// The simulation to repeat with different random seeds, if there is one.
     pub plan: Option<Plan>,
-    /// Whether the visible run is playing. With two cores or fewer, this pauses the sweep.
+    /// Whether the simulation shown in the Lab is playing. With two CPU cores or fewer, the background
+    /// simulations pause while it plays.
     pub playing: bool,
     pub on_band: Callback<Option<Rc<Band>>>,
-    /// Opens the run with this seed.
+    /// Opens the simulation in the Lab with the given random seed.
     pub on_open: Callback<u64>,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// Starts, resumes or stops the sweep.
+    /// Starts, resumes or pauses the background simulations.
     Toggle,
     WorkerEvent(WorkerEvent),
 }
@@ -38,7 +39,7 @@ pub enum Msg {
 pub struct Sweep {
     workers: Workers,
     band: Option<Rc<Band>>,
-    /// Whether the user has enabled the sweep.
+    /// Whether the user has started the background simulations and not paused them.
     on: bool,
     failed: Option<String>,
     cores: usize,
@@ -114,7 +115,8 @@ impl Sweep {
         (self.failed, self.on) = (Some(why), false);
     }
 
-    /// Assigns work to idle workers unless paused. Two cores are reserved for the UI and the visible run.
+    /// Assigns simulation runs to idle workers, unless the background simulations are paused. Two CPU cores
+    /// are reserved for the UI and for the simulation shown in the Lab.
     fn assign_work(&mut self, ctx: &Context<Self>) {
         let is_free = !ctx.props().playing || self.cores > 2;
         if self.on && self.failed.is_none() && is_free {
@@ -125,7 +127,7 @@ impl Sweep {
         }
     }
 
-    /// Updates the band after a run completes.
+    /// Recomputes the percentiles after a simulation run has finished.
     fn update_band(&mut self, ctx: &Context<Self>) {
         let (done, all) = self.workers.queue().progress();
         self.band = band(self.workers.queue().outcomes(0)).map(Rc::new);

@@ -1,4 +1,5 @@
-//! The worker pool that executes a queue. The owning component forwards worker messages to it.
+//! A pool of Web Workers that executes a queue of simulation runs. The component that owns the pool forwards
+//! the workers' messages to it.
 
 use super::plan::Plan;
 use super::queue::Queue;
@@ -9,7 +10,7 @@ use yew::Callback;
 /// A worker's index and its report or error.
 pub type WorkerEvent = (usize, Result<Vec<u8>, String>);
 
-/// A component's workers and their queue.
+/// A pool of Web Workers and the queue of simulation runs that they execute.
 #[derive(Debug)]
 pub struct Workers {
     queue: Queue,
@@ -23,12 +24,13 @@ impl Workers {
         Self { queue: Queue::default(), all: Vec::new(), on_event }
     }
 
-    /// Returns the queue and its outcomes.
+    /// Returns the queue of simulation runs, which also contains the outcomes of finished runs.
     pub fn queue(&self) -> &Queue {
         &self.queue
     }
 
-    /// Schedules plans like [`Queue::schedule`]. Returns `true` if they changed.
+    /// Schedules simulation runs like [`Queue::schedule`]. If the schedule changed, terminates the workers
+    /// and returns `true`.
     pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         let are_others = self.queue.schedule(plans, seeds);
         if are_others {
@@ -37,10 +39,8 @@ impl Workers {
         are_others
     }
 
-    /// Assigns work to up to `most` workers, and terminates them when the queue is done to free their memory.
-    ///
-    /// # Errors
-    /// Returns the browser's message if a worker cannot be started. All workers are then terminated.
+    /// Assigns simulation runs to up to `most` workers. Once all runs have finished, terminates the workers
+    /// to free their memory.
     pub fn assign_work(&mut self, most: usize) -> Result<(), String> {
         if self.queue.is_done() {
             self.end();

@@ -1,4 +1,5 @@
-//! CSV export. Node names contain no commas, and addresses are the only other user-supplied text.
+//! Exports charts and tables as CSV. Only addresses can need quoting: node names cannot contain commas, and
+//! no other user-supplied text is exported.
 
 use crate::lab::wire::protocol::Sample;
 use crate::live::model::rates::Rates;

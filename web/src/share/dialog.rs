@@ -4,9 +4,9 @@ use crate::live::dial::address::{NodeAddress, PageOrigin};
 use crate::ui::{Button, ButtonKind, IconName, Notice, Tone};
 use yew::prelude::*;
 
-/// The `id` of the link field.
+/// The `id` of the text field that contains the link to share.
 pub const LINK_ID: &str = "share-link";
-/// The `id` of the command field.
+/// The `id` of the text field that contains a command line to copy.
 pub const COMMAND_ID: &str = "share-command";
 
 /// The error shown if the browser rejects a download.
@@ -18,7 +18,7 @@ pub const REFUSED: &str =
 pub enum Export {
     /// An image of the current view.
     Picture,
-    /// The coverage and message counts as CSV.
+    /// The chart data as CSV: the number of nodes that have the write, and message counts, over time.
     Curve,
     /// The table of nodes.
     Nodes,
@@ -32,15 +32,15 @@ pub enum Export {
 pub enum Intent {
     Open,
     Close,
-    /// Copy this field to the clipboard.
+    /// Copies the text field with this `id` to the clipboard.
     Copy(&'static str),
     Save(Export),
 }
 
-/// The result of a copy.
+/// The result of copying a text field to the clipboard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copied {
-    /// The `id` of the field.
+    /// The `id` of the text field that was copied.
     pub field: &'static str,
     /// Whether the copy succeeded.
     pub done: bool,
@@ -86,7 +86,8 @@ pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
     html! { <section class="share-part" aria-label={title}><h3>{ title }</h3><p class="field-hint">{ hint }</p>{ body }</section> }
 }
 
-/// A file, its button's label and `data-testid`, and the reason if it is unavailable.
+/// A download button: the file to export, the button's label, its `data-testid`, and the reason if the export
+/// is unavailable.
 pub type Offer = (Export, &'static str, &'static str, Option<&'static str>);
 
 /// Renders the download buttons. `unsaved` is the error from the last download.

@@ -1,5 +1,5 @@
-//! Encodes a run as a link: `#/lab?v=2&run=…&acts=…&t=…`. The setup and actions are packed separately, so a
-//! truncated link still opens the cluster and reports the missing parts.
+//! Encodes a simulation run as a link: `#/lab?v=2&run=…&acts=…&t=…`. The cluster settings and the actions are
+//! encoded separately, so a truncated link still opens the cluster and reports the missing parts.
 
 use super::packed::{pack, unpack};
 use crate::format::{group, seconds};
@@ -18,38 +18,39 @@ pub const VERSION: u32 = 2;
 /// kB.
 pub const LINK_CHARS_MAX: usize = 8_000;
 
-/// Maximum unpacked size of the setup and of the actions. A setup can name a thousand nodes.
+/// Maximum size of the cluster settings in a link, in bytes before compression. The settings can include a
+/// thousand node names.
 const RECIPE_BYTES_MAX: usize = 100_000;
 const ACTS_BYTES_MAX: usize = 1_000_000;
 
 /// The latest time that a link can refer to. Opening a link simulates up to that time.
 pub const AT_US_MAX: u64 = 3_600_000_000;
 
-/// The prefix of a link in a file.
+/// The text that precedes the link's query in a comment of a saved scenario file.
 const IN_FILE: &str = "#/lab?";
 
-/// The query parameters that belong to the link.
+/// The names of the URL query parameters that encode a shared simulation run.
 const NAMES: [&str; 4] = ["v", "run", "acts", "t"];
 
-/// The initial conditions of a run.
+/// The initial conditions of a simulation run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Recipe {
-    /// The initial setup.
+    /// The cluster settings at the start of the simulation.
     pub setup: Setup,
-    /// The preset on which the setup is based, or empty.
+    /// The name of the preset on which the cluster settings are based, or an empty string.
     pub preset: String,
-    /// The cluster that this setup models, if any.
+    /// The address of the real cluster from which the settings were copied, if any.
     pub model_of: Option<String>,
 }
 
-/// A run and a point in its time.
+/// The contents of a link: a simulation run and the time at which to open it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shared {
-    /// The initial conditions.
+    /// The cluster settings with which the simulation starts.
     pub recipe: Recipe,
     /// Actions and their times, in microseconds from the start.
     pub acts: Vec<(u64, Operation)>,
-    /// The time in microseconds.
+    /// The simulated time at which the link opens, in microseconds.
     pub at_us: u64,
 }
 
@@ -57,11 +58,12 @@ pub struct Shared {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Opened {
     pub shared: Shared,
-    /// A description of the unreadable parts, or empty.
+    /// A message for the user that describes the unreadable parts of the link, or an empty string.
     pub lost: String,
 }
 
-/// Encodes a run as a query. Returns an explanation instead if [`read`] could not restore it completely.
+/// Encodes a simulation run as a URL query. If [`read`] could not restore the run completely, returns an
+/// error message instead.
 pub fn write(shared: &Shared) -> Result<String, String> {
     let Shared { recipe, acts, at_us } = shared;
     if *at_us > AT_US_MAX {
@@ -87,12 +89,12 @@ pub fn write(shared: &Shared) -> Result<String, String> {
     Ok(format!("v={VERSION}&run={run}&acts={acts}&t={at_us}"))
 }
 
-/// Returns the query without the link's parameters.
+/// Returns `query` without the parameters that encode a shared simulation run.
 pub fn without(query: &str) -> String {
     route::partition(query, &NAMES).1.join("&")
 }
 
-/// Returns only the link's parameters.
+/// Returns only those parameters of `query` that encode a shared simulation run.
 pub fn part(query: &str) -> String {
     route::partition(query, &NAMES).0.join("&")
 }
@@ -104,7 +106,8 @@ pub fn in_file(bytes: &[u8]) -> Option<&str> {
     comments.find_map(|line| line.split_once(IN_FILE).map(|(_, query)| query.trim_end()))
 }
 
-/// Decodes the run in a query, if there is one. Errors describe the cause and the next step.
+/// Decodes the simulation run in a URL query, or returns `None` if the query has none. An error is a message
+/// that tells the user the cause and what to do.
 pub fn read(query: &str) -> Option<Result<Opened, String>> {
     let value = |name: &str| route::value(query, name);
     let Some(run) = value("run") else {
@@ -148,7 +151,8 @@ fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     if read_at_us.is_none() && lost.is_empty() {
         lost.push("The link's time exceeds the limit of one hour, so the run opens at the start.");
     }
-    // The time is meaningless without the actions.
+    // If the actions were lost, open the simulation at its start. At the link's time it would show a
+    // different state from the one that was shared.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
     let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us };
     Ok(Opened { shared, lost: lost.join(" ") })
@@ -171,7 +175,8 @@ mod tests {
     fn shared() -> Shared {
         let preset = presets::find("partition").expect("the item exists");
         let recipe = Recipe { setup: preset.setup.clone(), preset: preset.name.into(), model_of: None };
-        // Include every runtime setting, because old links must preserve them when defaults change.
+        // Include actions that set every gossip and network setting, to test that old links keep these values
+        // when the defaults change.
         let tuned =
             vec![(9_700_000, Operation::Tune(recipe.setup.scenario().expect("a valid setup").tuning))];
         let network = vec![(9_700_000, Operation::Network(Network::default()))];
@@ -235,7 +240,8 @@ mod tests {
         assert_eq!(opened.lost, "", "increment VERSION if the encoding changed: {}", written(&shared()));
         assert_eq!(opened.shared.recipe, shared().recipe);
         assert_eq!(opened.shared.acts[..8], shared().acts[..8]);
-        // The values when the link was created, independent of the current defaults.
+        // These were the defaults when the old link was created. They are written out so that the test does
+        // not depend on the current defaults.
         let tuning = Tuning {
             strategy: Strategy::Hybrid,
             mode: Mode::PushPull,

@@ -13,7 +13,8 @@ pub(super) fn checksum(bytes: &[u8]) -> u32 {
     CHECKSUM.checksum(bytes)
 }
 
-/// Packs a value, or returns `None` if it exceeds `bytes_max`, the limit also passed to [`unpack`].
+/// Encodes a value as compressed, URL-safe text. Returns `None` if the serialised value exceeds `bytes_max`;
+/// pass the same limit to [`unpack`].
 pub fn pack(value: &impl Serialize, bytes_max: usize) -> Option<String> {
     let bytes = postcard::to_allocvec(value).expect("serialising to memory cannot fail");
     if bytes.len() > bytes_max {
@@ -32,7 +33,8 @@ pub fn unpack<T: DeserializeOwned>(text: &str, bytes_max: usize) -> Option<T> {
     if CHECKSUM.checksum(body).to_le_bytes() != checksum {
         return None;
     }
-    // The checksum can be forged, so check the length before allocating.
+    // A crafted link can have a valid checksum, so check the uncompressed length before allocating memory for
+    // it.
     let (length, compressed) = lz4_flex::block::uncompressed_size(body).ok()?;
     if length > bytes_max {
         return None;

@@ -1,5 +1,6 @@
-//! Scenario files saved by the Lab. `rumormill sim run` executes the scenario. The dashboard opens the link
-//! in the leading comment instead, unless the scenario has been edited.
+//! Scenario files saved by the Lab. Each contains a scenario for `rumormill sim run`, and a leading comment
+//! with a Lab link to the same simulation. The dashboard opens that link instead of parsing the scenario,
+//! unless the scenario has been edited.
 
 use super::link::{self, Opened};
 use serde_json::Value;
@@ -7,7 +8,8 @@ use serde_json::Value;
 /// The prefix of the checksum line.
 const SUM: &str = "# Checksum of the scenario: ";
 
-/// The fields compared in files from version 0.1.0, which have no checksum.
+/// The scenario fields that are compared with the file's link to detect edits. This is needed for files from
+/// version 0.1.0, which have no checksum.
 const PARTS: [&str; 4] = ["nodes", "seed", "network", "tuning"];
 
 /// The scenario was edited after the Lab saved it.
@@ -19,7 +21,8 @@ pub fn write(comments: &str, scenario: &str) -> String {
     format!("{comments}{SUM}{:08x}\n{scenario}", sum(scenario))
 }
 
-/// Returns the run's query, or `None` if the file was not saved by the Lab.
+/// Returns the URL query of the link in a scenario file, or `None` if the file was not saved by the Lab.
+/// Fails if the scenario has been edited since.
 pub fn run_in(file: &[u8]) -> Option<Result<&str, Changed>> {
     let query = link::in_file(file)?;
     let text = String::from_utf8_lossy(file);
@@ -37,7 +40,8 @@ fn sum(text: &str) -> u32 {
 }
 
 fn has_parts(text: &str, query: &str) -> bool {
-    // Errors in the link itself are reported when it is opened.
+    // Treat the file as unedited if its link is invalid. The error in the link is reported when the link is
+    // opened.
     let Some(Ok(Opened { shared, .. })) = link::read(query) else { return true };
     let Ok(scenario) = shared.recipe.setup.scenario() else { return true };
     let scenario = serde_json::to_value(scenario).expect("scenarios are serialisable");

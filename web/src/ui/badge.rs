@@ -1,4 +1,5 @@
-//! Badges, and the bar that describes the current data source.
+//! Badges, and the bar that says whether the displayed data comes from a simulation, a live cluster or a
+//! recording.
 
 use yew::prelude::*;
 
@@ -48,14 +49,14 @@ pub fn Badge(props: &BadgeProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SourceBarProps {
-    /// `SIM`, `LIVE` or `REPLAY`.
+    /// The kind of data source: `SIM`, `LIVE` or `REPLAY`.
     pub badge: AttrValue,
-    /// A summary of the source.
+    /// A one-line summary of the displayed simulation, cluster or recording.
     pub facts: AttrValue,
     /// The status text.
     pub status: AttrValue,
     pub tone: Tone,
-    /// Controls at the right end.
+    /// Controls shown at the right end of the bar.
     #[prop_or_default]
     pub children: Html,
 }
@@ -67,7 +68,8 @@ pub fn SourceBar(props: &SourceBarProps) -> Html {
         <div class={classes!("sourcebar", format!("source-{}", props.badge.to_ascii_lowercase()))}>
             <Badge text={props.badge.clone()} testid="source-badge" />
             <p class="source-facts" data-testid="source-facts">{ &props.facts }</p>
-            // The shape of the leading dot also indicates the tone.
+            // The stylesheet puts a dot before the status text. The dot's shape shows the severity, so that
+            // colour is not the only cue.
             <span class={classes!("chip", "num", props.tone.class())} data-testid="status-chip">{ &props.status }</span>
             { props.children.clone() }
         </div>

@@ -28,7 +28,7 @@ pub struct ButtonProps {
     pub icon_only: bool,
     #[prop_or_default]
     pub kind: ButtonKind,
-    /// The state of a toggle button.
+    /// For a toggle button, whether it is pressed; `None` for an ordinary button.
     #[prop_or_default]
     pub pressed: Option<bool>,
     #[prop_or_default]

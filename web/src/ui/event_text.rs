@@ -6,12 +6,12 @@ use rumormill_core::ordered::Map;
 use rumormill_core::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 
-/// The category of a line.
+/// The category of an entry in the event list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Topic {
     /// A write was made or received.
     Change,
-    /// A membership change, actual or observed.
+    /// A node's membership status changed, either in reality or as seen by a peer.
     Member,
     /// A crash, a partition or its healing.
     Fault,
@@ -38,7 +38,7 @@ impl Topic {
         Self::Round,
     ];
 
-    /// Returns the name used on the toggle and in the stylesheet.
+    /// Returns the name that identifies the topic on its filter button and in the stylesheet.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Change => "writes",
@@ -52,7 +52,8 @@ impl Topic {
         }
     }
 
-    /// Returns `true` if the topic is shown by default. The others are too frequent.
+    /// Returns `true` if events of this topic are shown by default. Events of the other topics are too
+    /// frequent.
     pub fn is_highlight(self) -> bool {
         matches!(self, Self::Change | Self::Member | Self::Fault | Self::Limit)
     }
@@ -60,7 +61,7 @@ impl Topic {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// The sequence number within the run; 0 until the main thread assigns it.
+    /// The position of this event in the simulation or recording; 0 until the main thread assigns it.
     pub number: u64,
     /// The time in microseconds.
     pub at_us: u64,
@@ -68,33 +69,37 @@ pub struct Line {
     /// The node on which the event occurred.
     pub node: Option<NodeId>,
     pub other: Option<NodeId>,
-    /// The related message's sender and sequence number.
+    /// The sender and sequence number of the message that this event is about, if any.
     pub message: Option<(NodeId, u64)>,
     pub text: String,
 }
 
-/// Window for grouping identical membership events from different nodes.
+/// Maximum time between identical membership events on different nodes for them to be merged into one entry.
 const BELIEVED_US: u64 = 5_000_000;
 
-/// Window for grouping receipts of the same write, which spreads faster.
+/// Maximum time between arrivals of the same write on different nodes for them to be merged into one entry.
+/// It is short because writes spread faster than membership changes.
 const LEARNED_US: u64 = 1_000_000;
 
-/// Returns up to `count` lines, newest first. Identical events on several nodes are merged into the first
-/// line, with a count.
+/// Returns up to `count` entries for the event list, newest first. Identical events on several nodes are
+/// merged into the earliest entry, which then shows how many there were.
 pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
-    // Maps each event text to its latest time, repeat count and line index.
+    // Maps an event's text, without the node name, to the time of its latest occurrence, its repeat count and
+    // its index in `kept`.
     let mut told: Map<&str, (u64, u32, usize)> = Map::new();
     let mut kept: Vec<(&Line, u32)> = Vec::new();
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
         if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
-            // A new write to the key starts a new group.
+            // This is a new write to the key, so its arrivals must not be merged with those of earlier
+            // writes.
             told.retain(|done, _| !done.ends_with(key));
         }
         let node = line.node.as_ref().filter(|_| is_common);
         let done = node.and_then(|node| line.text.strip_prefix(node.as_str()));
-        // Ignore the sender, which differs between nodes.
+        // Remove the sender's name before comparing texts, because nodes receive the same write from
+        // different peers.
         let done = done.map(|done| done.split(" from ").next().unwrap_or(done));
         match done.and_then(|done| told.get_mut(&done)) {
             Some((last_us, others, at)) if line.at_us <= last_us.saturating_add(together_us) => {
@@ -111,20 +116,21 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     }
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
-        // The count is a lower bound, because not all lines are retained.
+        // The text says "at least" because some of the similar events may no longer be stored.
         _ => Line { text: format!("{} · at least {others} similar", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
 }
 
-/// Selects the visible lines. The default shows the highlights.
+/// Selects the events that the event list shows. By default, it shows writes, membership changes, faults and
+/// throttling.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// One bit per topic that differs from its default.
+    /// A bit set of the topics whose visibility the user has changed from the default.
     toggled: u8,
     /// Case-insensitive search text.
     pub words: String,
-    /// Restricts the lines to this node.
+    /// If set, only events that involve this node are shown.
     pub node: Option<NodeId>,
 }
 
@@ -174,7 +180,7 @@ pub fn topic(event: &TraceEvent) -> Topic {
             Event::Changed { .. } => Topic::Change,
             _ => Topic::Member,
         },
-        // A node's first start is not a highlight.
+        // Every node starts once, so classify its first start under a topic that is hidden by default.
         TraceEvent::Started { generation } if generation.0 == 1 => Topic::Link,
         TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => Topic::Member,
         TraceEvent::Wrote { .. } => Topic::Change,
@@ -193,8 +199,8 @@ pub fn topic(event: &TraceEvent) -> Topic {
     }
 }
 
-/// Upper bound for simulated generations, which count from 1. Real nodes use their start time, which is much
-/// larger.
+/// The largest generation that is assumed to come from a simulated node, whose generations count up from 1. A
+/// real node uses its start time as its generation, which is much larger.
 const LIVES_MAX: u64 = 1_000_000;
 
 pub fn line(record: &TraceRecord) -> Line {
@@ -272,11 +278,13 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{who} {how} {peer}")
         }
         Event::LinkDown { peer: Some(peer), code, reason } => {
-            // Two nodes can have two links, so one closing does not mean that they are disconnected.
+            // Two nodes can have two connections, so the text does not claim that the nodes are now
+            // disconnected.
             let how = if code.is_some() { "closed" } else { "failed" };
             format!("{who}: connection with {peer} {how}: {reason}")
         }
-        // For an unidentified seed, the engine appends its address to the reason.
+        // If a connection to a seed node fails before the handshake, the peer's name is unknown. The engine
+        // then appends the seed's address to the reason.
         Event::LinkDown { reason, .. } => match reason.rsplit_once(", at ") {
             Some((why, seed)) if !seed.contains(' ') => {
                 format!("{who} failed to connect to seed {seed}: {why}")

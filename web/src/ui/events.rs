@@ -5,7 +5,7 @@ use super::{Empty, Panel, in_parts};
 use crate::browser::element;
 use yew::prelude::*;
 
-/// Maximum number of rows, small enough to render ten times per second.
+/// Maximum number of events in the list. This is few enough to render ten times per second.
 pub const SHOWN_MAX: usize = 120;
 
 #[derive(Debug)]
@@ -14,17 +14,17 @@ pub struct EventList<'a> {
     pub prefix: &'static str,
     pub filter: &'a Filter,
     pub on_filter: Callback<FilterEdit>,
-    /// The topics that have a toggle.
+    /// The event categories for which a filter button is shown.
     pub topics: &'a [Topic],
     /// A [`switch`] that selects which nodes' events are listed.
     pub scope: Html,
     /// Buttons next to the heading.
     pub actions: Html,
-    /// Content between the toggles and the rows.
+    /// Content shown between the filter buttons and the list of events.
     pub notes: Html,
     /// Rows created by [`row`].
     pub rows: Vec<Html>,
-    /// Title and hint for a list that is empty for a reason other than the filter.
+    /// The title and hint to show if the list is empty for a reason other than the filter.
     pub empty: Option<(&'static str, &'static str)>,
 }
 

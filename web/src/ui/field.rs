@@ -5,7 +5,7 @@ use yew::prelude::*;
 
 struct Label<'a> {
     words: &'a AttrValue,
-    /// The `id` of the control; hint and error get `{id}-hint` and `{id}-error`.
+    /// The `id` of the control. Its hint and error elements have the IDs `{id}-hint` and `{id}-error`.
     id: &'a AttrValue,
     hint: Option<&'a AttrValue>,
     error: Option<&'a AttrValue>,
@@ -36,7 +36,7 @@ fn described_by(id: &str, hint: bool, error: bool) -> Option<String> {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct TextFieldProps {
     pub label: AttrValue,
-    /// The `id` and `data-testid`.
+    /// The `id` and `data-testid` of the input element.
     pub id: AttrValue,
     /// The text as typed, so that incomplete numbers are preserved.
     pub value: AttrValue,
@@ -54,7 +54,7 @@ pub struct TextFieldProps {
     pub unit: Option<AttrValue>,
 }
 
-/// A single-line text or number input. Input is passed on unparsed.
+/// A single-line text or number input. The caller receives the text as typed and parses it.
 #[component]
 pub fn TextField(props: &TextFieldProps) -> Html {
     let inputmode = if props.is_number { "decimal" } else { "text" };
@@ -79,24 +79,25 @@ pub fn TextField(props: &TextFieldProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectProps {
-    /// The `data-testid`.
+    /// The `data-testid` of the `<select>` element.
     pub testid: AttrValue,
-    /// The `id`, if a label refers to it.
+    /// The `id` of the `<select>` element, needed if a `<label>` refers to it.
     #[prop_or_default]
     pub id: Option<AttrValue>,
     pub value: AttrValue,
-    /// Pairs of value and label.
+    /// The options to choose from, each as a value and its displayed label.
     pub options: Vec<(AttrValue, AttrValue)>,
     /// The label shown if the value matches no option.
     #[prop_or_default]
     pub otherwise: Option<AttrValue>,
     pub onchange: Callback<String>,
-    /// The `id` of the describing element.
+    /// The `id` of the element that describes this control to screen readers.
     #[prop_or_default]
     pub described_by: Option<String>,
 }
 
-/// A controlled select. Browsers ignore `selected` after a manual choice, so the value is set on the element.
+/// A `<select>` that always shows `props.value`. The value is set on the DOM element after each render,
+/// because browsers ignore the `selected` attribute once the user has chosen an option.
 #[component]
 pub fn Select(props: &SelectProps) -> Html {
     let element = use_node_ref();
@@ -122,17 +123,17 @@ pub fn Select(props: &SelectProps) -> Html {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SelectFieldProps {
     pub label: AttrValue,
-    /// The `id` and `data-testid`.
+    /// The `id` and `data-testid` of the `<select>` element.
     pub id: AttrValue,
     pub value: AttrValue,
-    /// Pairs of value and label.
+    /// The options to choose from, each as a value and its displayed label.
     pub options: Vec<(AttrValue, AttrValue)>,
     pub onchange: Callback<String>,
     #[prop_or_default]
     pub hint: Option<AttrValue>,
 }
 
-/// A labelled select.
+/// A `<select>` with a label and an optional hint.
 #[component]
 pub fn SelectField(props: &SelectFieldProps) -> Html {
     let control = html! {
@@ -147,7 +148,7 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct CheckProps {
     pub label: AttrValue,
-    /// The `id` and `data-testid`.
+    /// The `id` and `data-testid` of the check box.
     pub id: AttrValue,
     pub checked: bool,
     pub onchange: Callback<bool>,

@@ -2,7 +2,8 @@
 
 use yew::prelude::*;
 
-/// Renders pairs of space-separated keys and their description.
+/// Renders a list of keyboard shortcuts. Each entry has the key names, separated by spaces, and a
+/// description.
 pub fn key_list(keys: &[(&'static str, &'static str)]) -> Html {
     html! {
         <dl class="keys">

@@ -37,7 +37,7 @@ impl<T> Clone for Latest<T> {
     }
 }
 
-/// Compares by identity.
+/// Two handles are equal if they refer to the same state. The values are not compared.
 impl<T> PartialEq for Latest<T> {
     fn eq(&self, other: &Self) -> bool {
         Rc::ptr_eq(&self.value, &other.value)

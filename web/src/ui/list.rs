@@ -7,19 +7,21 @@ use crate::browser::element;
 use crate::format::group;
 use yew::prelude::*;
 
-/// Number of rows shown initially and added by each request for more.
+/// The number of rows shown initially, and added by each click on "Show more".
 const ROWS: usize = 200;
 
-/// Maximum number of rows for which the search field is hidden.
+/// The search field is hidden for lists with at most this many rows.
 const UNSEARCHED_MAX: usize = 8;
 
-/// Number of trailing characters kept visible, because names often share a prefix.
+/// The number of trailing characters that stay visible when a long name is shortened. Names often share a
+/// prefix, so their ends distinguish them.
 const TAIL: usize = 13;
 
 /// A list's search text and row limit.
 #[derive(Debug)]
 pub struct List {
-    /// The table's test ID. Its controls append `-search` and `-more`.
+    /// The table's `data-testid`. The search field and the "Show more" button append `-search` and `-more` to
+    /// it.
     testid: &'static str,
     state: UseStateHandle<(String, usize)>,
     letters: String,
@@ -86,8 +88,8 @@ pub fn one_line(name: &str) -> Html {
     html! { <span class="one-line" title={name.to_owned()}>{ in_parts(head) }{ in_parts(tail) }</span> }
 }
 
-/// Renders a name with its right-to-left runs isolated. Otherwise they would reorder adjacent digits and
-/// punctuation, and different names could look identical.
+/// Renders a name with each piece of right-to-left text in its own `<bdi>` element. Otherwise the browser
+/// would reorder adjacent digits and punctuation, and different names could look identical.
 pub fn in_parts(name: &str) -> Html {
     html! {
         <bdi dir="ltr">{ for parts(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
@@ -97,7 +99,8 @@ pub fn in_parts(name: &str) -> Html {
     }
 }
 
-/// Splits a name into right-to-left runs, including their inner spaces, and the text between them.
+/// Splits a name into pieces of right-to-left text, including their inner spaces, and the other text between
+/// those pieces.
 fn parts(mut name: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     while let Some(start) = name.find(is_right_to_left) {
@@ -115,8 +118,9 @@ fn is_right_to_left(letter: char) -> bool {
     ('\u{590}'..'\u{900}').contains(&letter)
 }
 
-/// Returns the offset of a long name's tail. Bidirectional names are split only between words, because a
-/// split word would be reordered.
+/// Returns the byte offset of the end part that stays visible when a long name is shortened. A name with
+/// right-to-left text is split only between words, because the halves of a split word would be displayed in
+/// the wrong order.
 fn tail_start(name: &str) -> Option<usize> {
     let is_plain = !name.chars().any(is_right_to_left);
     let is_cut = |at: &usize| is_plain || name[..*at].ends_with(|letter: char| letter.is_ascii_punctuation());

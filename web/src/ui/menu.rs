@@ -5,11 +5,11 @@ use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct MenuProps {
-    /// The accessible name.
+    /// The name of the menu button, for screen readers and the tooltip.
     pub label: AttrValue,
-    /// The `id`, also used by tests.
+    /// The `id` of the menu element, which is also the `data-testid` of its button.
     pub id: AttrValue,
-    /// Links and buttons.
+    /// The links and buttons in the menu.
     pub children: Html,
 }
 

@@ -3,8 +3,8 @@
 use super::button::Button;
 use yew::prelude::*;
 
-/// Renders both endpoints. Each is a name and a callback that selects the node, or `None` for an unidentified
-/// peer.
+/// Renders buttons for a message's sender and receiver. Each is given as a node name and a callback that
+/// selects the node, or as `None` for an unidentified peer.
 pub fn message_ends(prefix: &str, [from, to]: [Option<(String, Callback<()>)>; 2]) -> Html {
     let end = |end: Option<(String, Callback<()>)>, name: &str, title: &'static str| match end {
         Some((label, onclick)) => {

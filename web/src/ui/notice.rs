@@ -8,13 +8,13 @@ use yew::prelude::*;
 pub struct NoticeProps {
     #[prop_or_default]
     pub tone: Tone,
-    /// A short summary.
+    /// A short summary, shown as the notice's heading.
     pub title: AttrValue,
     pub testid: AttrValue,
     /// The close handler, if the notice is dismissible.
     #[prop_or_default]
     pub onclose: Option<Callback<()>>,
-    /// The explanation and possible next steps.
+    /// The body of the notice: an explanation and possible next steps.
     #[prop_or_default]
     pub children: Html,
 }
@@ -38,9 +38,9 @@ pub fn Notice(props: &NoticeProps) -> Html {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct EmptyProps {
-    /// Describes the missing content.
+    /// The heading of the placeholder, which says what content is missing.
     pub title: AttrValue,
-    /// Explains how to create the content.
+    /// The body of the placeholder, which explains how to create the missing content.
     #[prop_or_default]
     pub children: Html,
 }
@@ -66,7 +66,8 @@ pub struct AnnouncerProps {
     pub testid: AttrValue,
 }
 
-/// A polite live region that announces the latest text at most once every 3 seconds.
+/// An ARIA live region that makes screen readers announce the latest text, at most once every 3 seconds and
+/// without interrupting.
 #[component]
 pub fn Announcer(props: &AnnouncerProps) -> Html {
     let announced = use_state(|| AttrValue::Static(""));

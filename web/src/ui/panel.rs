@@ -54,7 +54,7 @@ pub fn close(label: &'static str, testid: AttrValue, onclick: Callback<()>) -> H
     html! { <Button {label} icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} {testid} {onclick} /> }
 }
 
-/// Renders a navigation row.
+/// Renders a button that is styled as a row in a list of navigation links.
 pub fn way(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
     html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label.into() }</button> }
 }

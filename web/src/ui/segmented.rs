@@ -17,14 +17,14 @@ impl Choice {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct SegmentedProps {
-    /// The accessible name; also displayed if `shows_label` is set.
+    /// The control's name for screen readers. It is also displayed if `shows_label` is set.
     pub label: AttrValue,
-    /// The group's name; each choice gets `{name}-{value}` as `data-testid`.
+    /// The `name` of the radio button group. Each choice has `{name}-{value}` as its `data-testid`.
     pub name: AttrValue,
     pub choices: Vec<Choice>,
     pub value: AttrValue,
     pub onchange: Callback<AttrValue>,
-    /// Whether to use the full width.
+    /// Whether the control fills the width of its container.
     #[prop_or_default]
     pub wide: bool,
     #[prop_or_default]

@@ -6,10 +6,12 @@ use crate::lab::wire::setup::{Edit, Field, LimiterKind, Setup, Spec};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 
-/// Builds the form's parts, which the Lab and Live arrange as needed.
+/// Renders the parts of the gossip settings form. The Lab and Live sections each arrange the parts in their
+/// own way.
 #[derive(Debug)]
 pub struct Form<'a> {
-    /// Prefix for each `id`, because several sections are mounted concurrently.
+    /// A prefix for each element `id`. It keeps the IDs unique, because several sections can have this form
+    /// in the document at the same time.
     pub prefix: &'static str,
     pub setup: &'a Setup,
     pub on: Callback<Edit>,

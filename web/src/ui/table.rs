@@ -54,10 +54,11 @@ pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
     html! { <dl class="facts" data-testid={testid}>{ for facts }</dl> }
 }
 
-/// A field of a row: an export column, and optionally a displayed column.
+/// One column of a table whose rows have type `R`. The column is always included in CSV exports, and can also
+/// be displayed.
 #[derive(Debug)]
 pub struct RowField<R> {
-    /// The heading and cell renderer, if displayed.
+    /// The column's heading and how its cells are rendered; `None` if the column is only exported.
     shown: Option<(&'static str, Cell<R>)>,
     /// The column name in exports.
     pub name: &'static str,
@@ -68,24 +69,24 @@ pub struct RowField<R> {
 /// How a displayed cell is rendered.
 #[derive(Debug)]
 enum Cell<R> {
-    /// The exported value, shown as a count.
+    /// The cell shows the column's exported value, formatted as an integer with thousands separators.
     Count,
-    /// Custom markup.
+    /// The cell shows the HTML that this function returns for the row.
     Markup(fn(&R) -> Html),
 }
 
 impl<R> RowField<R> {
-    /// Creates an export-only field.
+    /// Creates a column that is included in CSV exports but not displayed.
     pub const fn new(name: &'static str, value: fn(&R) -> Option<String>) -> Self {
         Self { shown: None, name, value }
     }
 
-    /// Also displays the field as a count.
+    /// Makes the column visible under the heading `title`, with its values formatted as integers.
     pub const fn count(self, title: &'static str) -> Self {
         Self { shown: Some((title, Cell::Count)), ..self }
     }
 
-    /// Also displays the field, rendered by `cell`.
+    /// Makes the column visible under the heading `title`, with its cells rendered by `cell`.
     pub const fn shown(self, title: &'static str, cell: fn(&R) -> Html) -> Self {
         Self { shown: Some((title, Cell::Markup(cell))), ..self }
     }

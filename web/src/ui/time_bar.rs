@@ -1,5 +1,5 @@
-//! The time bar: a slider over a curve, with a play button, a clock and optional step buttons. Each section
-//! defines its own time scale and steps.
+//! The playback controls: a time slider over a small chart, a play button, a clock and optional step buttons.
+//! Each section of the dashboard defines its own time scale and steps.
 
 use super::{Button, ButtonKind, IconName};
 use crate::browser::element;
@@ -15,7 +15,7 @@ pub enum Step {
     Round,
 }
 
-/// A button's label, icon, key and `data-testid`.
+/// A step button's label, icon, keyboard shortcut and `data-testid`.
 pub type StepButton = (&'static str, IconName, &'static str, &'static str);
 
 const STEPS: [(Step, StepButton); 5] = [
@@ -30,11 +30,11 @@ const STEPS: [(Step, StepButton); 5] = [
 pub struct TimeBar {
     /// Prefix for each `data-testid`.
     pub prefix: &'static str,
-    /// The playback state, for tests.
+    /// The name of the playback state, which is exposed in the DOM for tests.
     pub state: &'static str,
-    /// A [`scale`] and any other full-width content.
+    /// The time slider, created by [`scale`], and any other content that spans the bar's width.
     pub scale: Html,
-    /// The play or pause button.
+    /// The label, icon and style of the play or pause button.
     pub play: (&'static str, IconName, ButtonKind),
     pub on_play: Callback<()>,
     pub clock: Html,
@@ -43,9 +43,10 @@ pub struct TimeBar {
     pub can_go_back: bool,
     pub can_go_on: bool,
     pub on_step: Callback<Step>,
-    /// Section-specific steps, each with whether it is enabled.
+    /// Additional step buttons for this section of the dashboard, each with whether it is enabled and its
+    /// click handler.
     pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
-    /// Section-specific controls at the right end.
+    /// Additional controls shown at the right end of the bar.
     pub controls: Html,
 }
 
