@@ -12,11 +12,13 @@ const TOP: f32 = 40.0;
 const FOOT: f32 = 40.0;
 /// The height that a label needs below a node, including the gap between them.
 const NAME_HIGH_PX: f32 = 13.0;
+/// The width that a label needs next to a node, including the gap between them.
 const NAME_WIDE_PX: f32 = 22.0;
 /// Maximum distance between adjacent nodes in a grid, in pixels.
 const CELL_MAX: f32 = 130.0;
 /// Maximum radius of a node in a grid, in pixels.
 const GRID_RADIUS_MAX: f32 = 12.0;
+/// Maximum radius of a node in a tree, in pixels.
 const TREE_RADIUS_MAX: f32 = 10.0;
 const RADIUS_MIN: f32 = 1.5;
 /// A node's diameter as a fraction of the distance between adjacent nodes.

@@ -86,9 +86,11 @@ pub enum Clock {
 
 /// The bottom margin in pixels, reserved for the labels of the time axis.
 const BOTTOM: f32 = 24.0;
+/// The right margin of the diagram, in pixels.
 const RIGHT: f32 = 20.0;
 /// Estimated width of one character in a node's label.
 const CHAR_PX: f32 = 6.4;
+/// Horizontal padding around a node's label.
 const NAME_PX: f32 = 16.0;
 /// Maximum vertical distance between the lanes of two nodes, in pixels.
 const GAP_MAX: f32 = 100.0;

@@ -112,6 +112,7 @@ pub(super) struct NodeNow {
     pub(super) throttled: u64,
     /// The processing delay that was injected on the node, in microseconds.
     pub(super) slow_us: u64,
+    /// How far the node's clock is ahead, in microseconds; negative if it is behind.
     pub(super) ahead_us: i64,
     /// The number of open connections to each peer. There are two if both nodes dialled each other.
     pub(super) links: Map<u32, u32>,
@@ -540,8 +541,8 @@ impl Cluster {
     /// `from` is known to have is marked as received by `node`. `before_us` is the time of the key's previous
     /// change on `node`.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        // A real node that has just restarted counts as unrecorded, because it may have sent this message
-        // before the restart, when its trace records begin.
+        // Treat a real node that has just restarted as unrecorded. It may have sent this message before the
+        // restart, and its trace records from that time are lost.
         let is_recorded = self.roster.is_recorded(from, at_us)
             && (self.roster.records_lifecycle || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);

@@ -1,4 +1,4 @@
-//! Tests of what Replay infers from incomplete records, and what it reports as unknown.
+//! Tests of the state that Replay infers from incomplete recordings, or reports as unknown.
 
 use super::*;
 

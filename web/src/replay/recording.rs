@@ -235,7 +235,7 @@ impl Recording {
         }
     }
 
-    /// Updates the UI's event list after playback has moved backwards. The UI is told to discard all events
+    /// Updates the UI's event list after playback has moved backwards. The UI then discards all events
     /// from the current microsecond onwards, and the events already applied in that microsecond are sent
     /// again.
     fn turn(&mut self) {

@@ -21,6 +21,7 @@ pub const LINK_CHARS_MAX: usize = 8_000;
 /// Maximum size of the cluster settings in a link, in bytes before compression. The settings can include a
 /// thousand node names.
 const RECIPE_BYTES_MAX: usize = 100_000;
+/// Maximum size of a simulation's actions in a link, in bytes before compression.
 const ACTS_BYTES_MAX: usize = 1_000_000;
 
 /// The latest time that a link can refer to. Opening a link simulates up to that time.
@@ -39,7 +40,7 @@ pub struct Recipe {
     pub setup: Setup,
     /// The name of the preset on which the cluster settings are based, or an empty string.
     pub preset: String,
-    /// The address of the real cluster from which the settings were copied, if any.
+    /// A description of the real cluster from which the settings were copied, if any.
     pub model_of: Option<String>,
 }
 
