@@ -48,8 +48,8 @@ impl Pace {
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {
     machine: Pace,
-    /// The time that the process sees. It is initialised from the machine's clock when the process starts,
-    /// and never moves backwards.
+    /// The clock that the node's process reads. It is copied from the machine's clock when the process
+    /// starts, and never moves backwards.
     process: Pace,
 }
 
@@ -66,7 +66,7 @@ impl Clock {
         self.process.shows(at)
     }
 
-    /// Returns the earliest simulated time at which the process sees at least `shows`.
+    /// Returns the earliest simulated time at which the process's clock reads at least `shows`.
     pub(crate) fn when(&self, shows: Instant) -> Instant {
         self.process.when(shows)
     }

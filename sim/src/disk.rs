@@ -9,7 +9,8 @@ use rumormill_core::{Address, Duration, Engine, Instant, Store, Writer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Interval between commits. Real nodes also commit early when many changes are pending.
+/// Interval at which a simulated node commits its changes to disk. Real nodes also commit early when many
+/// changes are pending.
 const COMMIT_EVERY: Duration = Duration::from_millis(100);
 
 /// Duration of a commit, modelled on a flush of a slow disk.
@@ -40,7 +41,7 @@ pub struct Journal {
     /// The store that the node recovered when it started.
     start: Store,
     contacts: Vec<Address>,
-    /// Start time of the last commit. `next_at` is the time at which the next one is due.
+    /// Simulated time at which the last periodic commit started.
     committed_at: Instant,
     next_at: Instant,
 }
@@ -70,14 +71,14 @@ pub fn honest(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 }
 
 impl Found {
-    /// Wraps a store without contacts or a disk image.
+    /// Creates a recovery result that contains only `store`, with no peer addresses and an empty disk image.
     pub(crate) fn new(store: Store) -> Self {
         Self { store, contacts: Vec::new(), image: Arc::default(), is_lost: false }
     }
 }
 
 impl Journal {
-    /// Starts the journal of a node that has recovered `found`.
+    /// Creates an empty journal for a node that has just started with the data in `found`.
     pub(crate) fn new(seed: u64, found: Found, now: Instant) -> Self {
         let Found { store: start, contacts, image, .. } = found;
         let (power_failed, is_torn) = (false, false);
@@ -94,7 +95,7 @@ impl Journal {
         }
     }
 
-    /// Returns the completed commits, which excludes a torn last commit.
+    /// Returns the completed commits. A last commit that was interrupted by a power failure is excluded.
     pub fn finished(&self) -> &[Arc<Commit>] {
         &self.commits[..self.commits.len() - usize::from(self.is_torn)]
     }
@@ -119,8 +120,8 @@ impl Journal {
     pub(crate) fn catch_up(&mut self, engine: &mut Engine<Store>, now: Instant) {
         if now >= self.next_at {
             let changes = engine.save();
-            // Computing the contacts scans all members. If only the contacts have changed, they are committed
-            // when the node stops.
+            // Commit only if the store has changed, because computing the peer addresses scans all members. A
+            // change to the addresses alone is committed when the node stops.
             if !changes.is_empty() {
                 self.commits.push(Arc::new(Commit { changes, contacts: engine.contacts() }));
                 self.committed_at = self.next_at;
@@ -129,7 +130,7 @@ impl Journal {
         }
     }
 
-    /// Commits if the store or the contacts have changed.
+    /// Appends a commit if the engine's store or its saved peer addresses have changed since the last one.
     pub(crate) fn commit(&mut self, engine: &mut Engine<Store>) {
         let (changes, contacts) = (engine.save(), engine.contacts());
         let saved = self.commits.last().map_or(&self.contacts, |commit| &commit.contacts);
@@ -138,7 +139,7 @@ impl Journal {
         }
     }
 
-    /// Records a power failure, which tears a commit that is still in progress.
+    /// Records a power failure. If the last commit was still in progress, it is marked as torn (incomplete).
     pub(crate) fn fail(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.catch_up(engine, now);
         self.power_failed = true;

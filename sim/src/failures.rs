@@ -25,7 +25,7 @@ pub struct FailuresConfig {
     pub tuning: Tuning,
     /// Network conditions. Defaults to a latency of 10 ms and no loss.
     pub network: Network,
-    /// Number of unmeasured writes before the failure. Defaults to 10.
+    /// Number of warm-up writes, which are made before the nodes crash and are not measured. Defaults to 10.
     pub warm_up: u32,
     /// Number of writes measured immediately after the failure, and again after recovery. Defaults to 5.
     pub broadcasts: u32,
@@ -62,9 +62,9 @@ pub struct FailuresResult {
     pub failed: u32,
     /// Dissemination strategy.
     pub strategy: Strategy,
-    /// Number of members contacted per round. 0 disables repair.
+    /// Number of peers that each node contacts per gossip round. 0 disables anti-entropy repair.
     pub fanout: u32,
-    /// Seed of the run.
+    /// Random seed that produced this result.
     pub seed: u64,
     /// Fraction of survivors (0 to 1) that each broadcast reached immediately after the failure, in order.
     pub right_after: Vec<f64>,

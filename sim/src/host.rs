@@ -22,9 +22,9 @@ pub(crate) const BACKLOG_MAX: u32 = 128;
 pub(crate) enum Waiting {
     /// An incoming connection request.
     Dialed { link: u64 },
-    /// A received frame, and the engine's ID for its link.
+    /// A received frame, and the ID by which the receiving engine knows the link that carried it.
     Frame(Flight, LinkId),
-    /// Any other engine input.
+    /// An engine input other than a frame or a connection request, such as a timeout.
     Input(Input),
     /// A settings change by an operator.
     Tune(Tuning),
@@ -78,9 +78,9 @@ impl IndexMut<u32> for Hosts {
 /// The persistent data of a stopped node.
 #[derive(Debug, Clone)]
 pub(crate) enum Disk {
-    /// The complete serialized store and the contacts.
+    /// The complete serialized store, and the peer addresses that the node saved for rejoining its cluster.
     Whole(Vec<u8>, Vec<Address>),
-    /// The node's commits, in a run with power failures.
+    /// The node's individual disk commits. Used if the scenario contains power failures.
     Journal(Box<Journal>),
 }
 
@@ -88,11 +88,12 @@ pub(crate) enum Disk {
 pub(crate) struct Host {
     pub(crate) id: NodeId,
     pub(crate) address: Address,
-    /// `None` while the node is not running.
+    /// The node's gossip engine, or `None` while the node is not running.
     pub(crate) engine: Option<Engine<Store>>,
-    /// The latest generation, incremented on every start.
+    /// The node's current or last generation, a counter that is incremented every time the node starts.
     pub(crate) generation: Generation,
-    /// Maps the engine's link IDs to the network's link number and the index of this end.
+    /// Maps each link ID of the engine to the link's number in the simulated network and this host's end of
+    /// it (0 if it dialled, 1 if it accepted).
     pub(crate) links: Map<LinkId, (u64, u8)>,
     accepted: u64,
     /// The commits of the running node. Used only in runs with power failures.
@@ -101,29 +102,31 @@ pub(crate) struct Host {
     pub(crate) disk: Option<Disk>,
     /// The latest backup of the disk, which may be arbitrarily old.
     pub(crate) backup: Option<Disk>,
-    /// The store that the disk had to preserve, if the previous generation ended in a power failure.
+    /// If the node last stopped because of a power failure, the store as of its last completed commit. The
+    /// disk must have preserved these writes.
     pub(crate) promised: Option<Store>,
     /// Peer addresses that the node recovered from its disk.
     pub(crate) contacts: Vec<Address>,
     /// Whether `disk` was restored from `backup`.
     pub(crate) restored: bool,
-    /// The latest generation that started without the data of its predecessor.
+    /// The generation in which the node last started with an empty disk or from a backup. It has kept its
+    /// data across all restarts since then.
     pub(crate) data_since: Generation,
     /// Number of restarts at a new address.
     pub(crate) moves: u32,
     pub(crate) clock: Clock,
     /// Whether the process is paused.
     pub(crate) paused: bool,
-    /// Processing delay for all inputs.
+    /// Time for which each input is queued before the engine handles it. Zero unless the node is slow.
     pub(crate) delay: Duration,
     /// Queued inputs with their due times, in arrival order.
     pub(crate) inbox: VecDeque<(Instant, Waiting)>,
     /// Number of connection requests in `inbox`.
     pub(crate) backlog: u32,
-    /// Whether `inbox` contains a timeout.
+    /// Whether the engine's timer has fired and the resulting `Input::Timeout` is still queued in `inbox`.
     pub(crate) timed_out: bool,
-    /// Simulated time of the pending timer event. `timer_generation` distinguishes that event from superseded
-    /// ones.
+    /// Simulated time at which the engine's timer will fire, if it is set. Timer events cannot be removed
+    /// from the event queue, so `timer_generation` distinguishes the current event from superseded ones.
     pub(crate) timer_at: Option<Instant>,
     pub(crate) timer_generation: u64,
     pub(crate) watchdog: Watchdog,
@@ -172,7 +175,8 @@ impl Host {
         self.engine.is_none() || (self.inbox.is_empty() && !self.paused && self.delay.is_zero())
     }
 
-    /// Queues an item and returns its due time, which is never earlier than that of the previous item.
+    /// Queues an input for a paused or slow process, and returns the time at which it is due to be handled.
+    /// That time is never earlier than the due time of the previous input.
     pub(crate) fn wait(&mut self, waiting: Waiting, now: Instant) -> Instant {
         let last = self.inbox.back().map_or(now, |(due, _)| *due);
         let due = last.max(now + self.delay);
@@ -200,7 +204,7 @@ impl Host {
         })
     }
 
-    /// Performs the periodic commit if it is due.
+    /// Commits the node's changes to its simulated disk if a periodic commit is due.
     pub(crate) fn catch_up(&mut self, now: Instant) {
         if let (Some(journal), Some(engine)) = (&mut self.journal, &mut self.engine) {
             journal.catch_up(engine, now);

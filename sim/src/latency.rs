@@ -41,7 +41,8 @@ impl Default for Latency {
     }
 }
 
-/// Resolution of the quantile tables. The highest latency has a probability of one in `STEPS`.
+/// Number of equally likely steps into which the quantile tables `BELOW_MEDIAN` and `ABOVE_MEDIAN` divide the
+/// probability range. The highest latency has a probability of one in `STEPS`.
 const STEPS: u64 = 100_000;
 
 /// The lower half of a log-normal distribution whose 99th percentile is four times its median. Each pair is a

@@ -1,5 +1,5 @@
-//! The event queue. Events are totally ordered by time, rank and insertion sequence, so that simultaneous
-//! events always run in the same order.
+//! The simulator's event queue. Events are ordered by time. At the same time, scenario actions come after all
+//! other events, and remaining ties are broken by insertion order, so the order is always deterministic.
 
 use rumormill_core::Instant;
 use std::cmp::Reverse;
@@ -8,29 +8,29 @@ use std::collections::BinaryHeap;
 /// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scheduled {
-    /// A node's deadline passes. Ignored if a newer timer has superseded it.
+    /// The timer of a node's engine fires. The event is ignored if the timer has been set again since.
     Timer { node: u32, generation: u64 },
     /// A connection request reaches the target host.
     Dialed { link: u64 },
-    /// The acceptance reaches the dialling end.
+    /// The node that dialled a link learns that its connection request was accepted.
     Accepted { link: u64 },
-    /// The dialling end learns that the connection attempt failed.
+    /// The node that dialled a link learns that its connection request was refused or timed out.
     Refused { link: u64, timed_out: bool },
-    /// An end learns that its link is closed or broken.
+    /// The node at one end of a link learns that the link is closed or broken.
     Broken { link: u64, end: u8, why: CloseReason },
     /// A frame arrives, or would have arrived had it not been lost.
     Frame { flight: u64 },
-    /// A frame sent from this end has been written to the network.
+    /// The node at one end of a link finishes writing a frame to the network.
     Written { link: u64, end: u8 },
-    /// A slow or resumed node handles the inputs that are due.
+    /// A slow or resumed node handles those of its queued inputs that are due.
     Inbox { node: u32 },
-    /// A flapping link or a churning node changes state.
+    /// A flapping link is cut or restored, or a node under churn crashes or restarts.
     Turn { plan: u32 },
     /// An action of the scenario is due.
     Act { index: u32 },
 }
 
-/// The reason that is reported to an end when its link terminates.
+/// The reason why a link terminated, as reported to the node at one of its ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum CloseReason {
     /// The other end closed the link.
@@ -41,8 +41,9 @@ pub(crate) enum CloseReason {
     Cut,
 }
 
-/// Actions run after all other events of the same instant. A scenario can therefore reproduce an action that
-/// was applied interactively between two steps.
+/// Sort rank of ordinary events. It is lower than `RANK_ACT`, so actions run after all other events of the
+/// same instant. `Sim::apply` uses the same order, so a recorded scenario reproduces interactive actions
+/// exactly.
 const RANK_EVENT: u8 = 0;
 const RANK_ACT: u8 = 1;
 

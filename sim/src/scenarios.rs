@@ -97,7 +97,7 @@ fn join_storm() -> Scenario {
     ])
 }
 
-/// A node near the root of the tree crashes and restarts every three seconds.
+/// A node near the root of the broadcast tree crashes and restarts every three seconds.
 fn flapping_node() -> Scenario {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     let life =
@@ -125,7 +125,7 @@ fn few_tokens() -> Scenario {
     let mut scenario = Scenario { tuning, ..scenario("few-tokens", 16, 12, 24_000, Network::default()) }
         .with(writes)
         .with([(12_000, Act::Tune(other))]);
-    // One write is a microsecond earlier than the regular interval would place it.
+    // Move one write a microsecond ahead of its slot in the 100 ms schedule.
     scenario.acts[31].at_us = Duration::from_micros(4_099_999);
     scenario
 }

@@ -7,8 +7,8 @@ use crate::checkers::{Violation, check};
 use crate::scenario::{Act, Network, Scenario, Start};
 use rumormill_core::{Duration, Tuning};
 
-/// Default limit on the number of runs per shrink. It is intended to reduce a generated scenario to a few
-/// actions within seconds.
+/// Default limit on the number of simulations used to shrink one scenario. It is intended to reduce a
+/// generated scenario to a few actions within seconds.
 pub const RUNS_MAX: u32 = 1_000;
 
 /// The result of shrinking a failing scenario.
@@ -16,9 +16,9 @@ pub const RUNS_MAX: u32 = 1_000;
 pub struct Shrunken {
     /// The smallest failing scenario that was found.
     pub scenario: Scenario,
-    /// The violation that this scenario causes.
+    /// The property violation that the shrunken scenario causes.
     pub violation: Violation,
-    /// Number of runs that shrinking took.
+    /// Number of simulations that were run to shrink the scenario.
     pub runs: u32,
 }
 
@@ -59,7 +59,8 @@ struct Shrinker<F> {
 }
 
 impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
-    /// Accepts the candidate and returns `true` if it violates the same property.
+    /// Runs a candidate scenario. If it violates the same property as the original scenario, keeps it as the
+    /// best result so far and returns `true`.
     fn try_one(&mut self, candidate: Scenario) -> bool {
         if candidate == self.best || self.runs >= self.runs_max {
             return false;

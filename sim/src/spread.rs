@@ -23,11 +23,12 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Cause, Duration, Instant, MessageKind, Mode, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
 
-/// Number of gossip intervals after which an incomplete run is aborted. It is about ten times the number that
-/// 10,000 nodes need.
+/// Number of gossip intervals after which the experiment is aborted if the write has not reached all nodes.
+/// It is about ten times the number that 10,000 nodes need.
 pub const INTERVALS_MAX: u64 = 300;
 
-/// Number of gossip intervals that the cluster gets to adapt to a new topology before the write.
+/// Number of gossip intervals for which the cluster runs after zones or latencies have changed, so that it
+/// can adapt before the measured write.
 const APART_INTERVALS: u64 = 30;
 
 /// Parameters of the spread experiment.
@@ -38,21 +39,22 @@ pub struct SpreadConfig {
     pub nodes: u32,
     /// Dissemination strategy. Defaults to hybrid, like the engine.
     pub strategy: Strategy,
-    /// Direction of an exchange with a random peer. Defaults to push-pull, like the engine.
+    /// Whether a gossip exchange with a random peer pushes writes, pulls them, or both. Defaults to
+    /// push-pull, like the engine.
     pub mode: Mode,
-    /// Number of members contacted per round. Defaults to 1, like the engine.
+    /// Number of peers that each node contacts per gossip round. Defaults to 1, like the engine.
     pub fanout: u32,
-    /// Number of children per node of the tree. Defaults to 2, like the engine.
+    /// Number of children per node in the broadcast tree. Defaults to 2, like the engine.
     pub arity: u32,
     /// Frame loss rate, in parts per million. Defaults to 0.
     pub loss_ppm: u32,
     /// Constant one-way latency, in microseconds. Defaults to 10 ms, which models machines in one region.
     pub latency_us: Duration,
-    /// Time between rounds, in microseconds. Defaults to 1 s, like the engine.
+    /// Time between gossip rounds, in microseconds. Defaults to 1 s, like the engine.
     pub interval_us: Duration,
-    /// Seed of the first run. Defaults to 1.
+    /// Random seed for the first repetition of the experiment. Defaults to 1.
     pub seed: u64,
-    /// Number of runs, which use consecutive seeds. Defaults to 1.
+    /// Number of times to repeat the experiment, with consecutive random seeds. Defaults to 1.
     pub runs: u32,
 }
 
@@ -81,15 +83,15 @@ pub struct SpreadResult {
     pub nodes: u32,
     /// Dissemination strategy.
     pub strategy: Strategy,
-    /// Direction of an exchange with a random peer.
+    /// Whether a gossip exchange with a random peer pushed writes, pulled them, or both.
     pub mode: Mode,
-    /// Number of members contacted per round.
+    /// Number of peers that each node contacted per gossip round.
     pub fanout: u32,
-    /// Number of children per node of the tree.
+    /// Number of children per node in the broadcast tree.
     pub arity: u32,
     /// Frame loss rate, from 0 to 1.
     pub loss: f64,
-    /// Seed of the run.
+    /// Random seed that produced this result.
     pub seed: u64,
     /// Number of nodes that had the write at the end of the run.
     pub informed: u32,
@@ -98,11 +100,12 @@ pub struct SpreadResult {
     pub rounds: Option<u64>,
     /// Milliseconds until all nodes had the write. `None` if some node never received it.
     pub all_informed_ms: Option<f64>,
-    /// Number of payload messages sent until all nodes had the write.
+    /// Number of rumors and deltas sent until all nodes had the write. `None` if some node never received it.
     pub messages_at_all_informed: Option<u64>,
-    /// Number of payload messages sent until the cluster was quiescent or the run was aborted.
+    /// Number of rumors and deltas sent until the write caused no more traffic or the experiment was aborted.
     pub messages_until_quiet: u64,
-    /// Bytes that the write caused until the cluster was quiescent or the run was aborted.
+    /// Number of bytes sent because of the write, until it caused no more traffic or the experiment was
+    /// aborted.
     pub bytes_until_quiet: u64,
     /// Maximum number of hops over which the write reached a node.
     pub hops_max: u32,
@@ -146,7 +149,8 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let check_every = Duration::from_micros((config.latency_us.as_micros() / 4).max(1));
     let over = changed_at + config.interval_us * INTERVALS_MAX;
     let mut check_at = changed_at;
-    // The time at which all nodes had the write, and the number of payload messages until then.
+    // Once all nodes have the write: the time at which that happened, and the number of rumors and deltas
+    // sent until then.
     let mut all_informed: Option<(Instant, u64)> = None;
     loop {
         if all_informed.is_none() && sim.informed() == config.nodes {
@@ -216,7 +220,8 @@ impl SpreadConfig {
         }
     }
 
-    /// Returns the delay before the write. It allows at least two rounds, and enough time for all handshakes.
+    /// Returns how long the cluster runs before the measured write. This allows for at least two gossip
+    /// rounds, and for all handshakes to complete.
     fn until_change(&self, dice: &mut Rng) -> Duration {
         let interval = self.interval_us.as_micros();
         let settled = (2 * interval).max(20 * self.latency_us.as_micros()).next_multiple_of(interval);
@@ -240,7 +245,8 @@ impl SpreadConfig {
     }
 }
 
-/// The traffic so far that counts towards the result.
+/// The cumulative traffic that the experiment attributes to writes: the number of rumors and deltas, and the
+/// size in bytes of all messages that writes cause.
 #[derive(Debug, Clone, Copy)]
 struct Traffic {
     messages: u64,

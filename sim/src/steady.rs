@@ -76,7 +76,7 @@ pub struct SteadyResult {
     pub strategy: Strategy,
     /// The nodes that made the writes.
     pub senders: Senders,
-    /// Seed of the run.
+    /// Random seed that produced this result.
     pub seed: u64,
     /// Smallest fraction of nodes (0 to 1) that a broadcast reached before the next one started.
     pub reached_min: f64,
@@ -89,13 +89,14 @@ pub struct SteadyResult {
     pub hops_max: u32,
     /// Milliseconds until the last node received the write.
     pub last_ms: f64,
-    /// Payload messages per broadcast.
+    /// Mean number of rumors and deltas sent per broadcast.
     pub payload_messages: f64,
-    /// Announcements per broadcast.
+    /// Mean number of Plumtree announcements per broadcast. An announcement identifies a write without
+    /// carrying it.
     pub announcements: f64,
-    /// Grafts per broadcast.
+    /// Mean number of Plumtree graft messages per broadcast. A graft adds a link to the broadcast tree.
     pub grafts: f64,
-    /// Prunes per broadcast.
+    /// Mean number of Plumtree prune messages per broadcast. A prune removes a link from the broadcast tree.
     pub prunes: f64,
     /// Bytes of payload messages, announcements, grafts, prunes and digests per broadcast, excluding
     /// transport overhead.
@@ -135,7 +136,8 @@ pub(crate) fn settle(sim: &mut Sim) {
     sim.run_until(sim.now() + Duration::from_micros(span), u32::MAX);
 }
 
-/// The reach of a write at the time of the next write.
+/// How far a write had spread when the next write was made: the number of nodes that had it, the time of its
+/// last delivery in microseconds after the write, and its maximum hop count.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reach {
     pub(crate) nodes: u32,
@@ -143,7 +145,8 @@ pub(crate) struct Reach {
     pub(crate) hops_max: u32,
 }
 
-/// Writes at a running node, advances the simulation by `gap`, and returns the reach of the write.
+/// Makes a write at a running node, advances the simulation by `gap`, and returns how far the write has
+/// spread.
 pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Reach {
     let value = sim.now().as_micros().into();
     let write = Act::Set { node, key: "rumor".into(), value };

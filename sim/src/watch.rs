@@ -9,11 +9,11 @@ use rumormill_core::{Cause, Engine, Instant, MessageKind, Store};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(alias = "delivery", alias = "receipt")]
 pub struct Learned {
-    /// Simulated time of receipt.
+    /// Simulated time at which the node received the write.
     pub at: Instant,
-    /// Number of hops from the writing node, which has 0.
+    /// Number of network hops that the write took from the writing node to this node. 0 at the writing node.
     pub hops: u32,
-    /// Index of the sender, or of the node itself if it made the write.
+    /// Index of the peer that sent the write to this node. At the writing node, this is the node's own index.
     pub from: u32,
     /// Kind and cause of the message that carried the write. `None` at the writing node.
     pub by: Option<(MessageKind, Cause)>,
@@ -22,24 +22,25 @@ pub struct Learned {
 /// A write and the record of its propagation.
 #[derive(Debug, Clone)]
 pub struct Watch {
-    /// Position among the writes of the run, starting at 1.
+    /// Position of this write among all writes of the simulation, starting at 1.
     pub number: u64,
     /// Index of the node that made the write.
     pub node: u32,
-    /// Writer identity of that node at the time of the write.
+    /// Writer ID (node name and generation) under which the write was made.
     pub writer: Writer,
-    /// Sequence number of the write for that writer.
+    /// Sequence number of the write. Each writer numbers its own writes consecutively.
     pub sequence: u32,
-    /// Entry key of the write in the store.
+    /// Identifies the store entry that the write changed, such as a register or one element of a set.
     pub place: Option<Place>,
     /// The key that was written.
     pub key: String,
     /// Simulated time of the write.
     pub at: Instant,
-    /// The latest receipt per node. It is kept when a node loses its data, because messages from that node
-    /// may still be in flight.
+    /// For each node, when and from which peer it last received the write. An entry is kept when its node
+    /// loses its data, because messages in which that node forwarded the write may still be in flight.
     learned: Vec<Option<Learned>>,
-    /// Earlier receipts of nodes that lost their data and received the write again, oldest first.
+    /// Entries of `learned` that were replaced because the node lost its data and received the write again.
+    /// Each is paired with the node's index, oldest first.
     earlier: Vec<(u32, Learned)>,
     has: Vec<bool>,
     informed: u32,
@@ -82,10 +83,11 @@ impl Watch {
         self.has.get(node as usize).filter(|has| **has).and_then(|_| self.learned[node as usize])
     }
 
-    /// Returns the path of the write from the writing node to `node`, with the receipt at each node.
+    /// Returns the nodes through which the write travelled from the writing node to `node`. Each element is a
+    /// node index, with when and from which peer that node received the write.
     ///
-    /// The path is empty if `node` does not have the write. For an intermediate node that has since lost its
-    /// data, the path contains the original receipt.
+    /// The result is empty if `node` does not have the write. An intermediate node may since have lost its
+    /// data and received the write again. Its element still describes the delivery that it forwarded.
     pub fn path(&self, node: u32) -> Vec<(u32, Learned)> {
         let mut path = Vec::new();
         let mut next = self.learned(node).map(|learned| (node, learned));
@@ -121,8 +123,8 @@ impl Watch {
         place.is_some_and(|place| engine.state().has_seen(&self.writer, self.sequence, place))
     }
 
-    /// Checks a node after it has handled a payload message. Returns `true` if that message delivered the
-    /// write.
+    /// Records a delivery if `node` obtained the tracked write from the rumor or delta that it has just
+    /// handled. Returns `true` if it did.
     pub(crate) fn look(
         &mut self,
         node: u32,
@@ -143,7 +145,8 @@ impl Watch {
         true
     }
 
-    /// Checks a node that restarted with its data. If it still has the write, its earlier receipt is kept.
+    /// Counts a restarted node as having the tracked write again if its recovered store contains the write.
+    /// The time and sender of the original delivery are kept.
     pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
             self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
@@ -152,7 +155,7 @@ impl Watch {
         }
     }
 
-    /// Stops counting a node that is no longer running.
+    /// Removes a stopped node from the set of nodes that have the tracked write.
     pub(crate) fn forget(&mut self, node: u32) {
         let had = std::mem::take(&mut self.has[node as usize]);
         self.informed -= u32::from(had);

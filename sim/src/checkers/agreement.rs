@@ -18,7 +18,7 @@ pub fn members_agree(sim: &Sim) -> bool {
     })
 }
 
-/// Returns each key of a node with a textual form of its value, or `None` if the node is not running.
+/// Returns each key in a node's store with a textual form of its value, or `None` if the node is not running.
 ///
 /// The text includes timestamps and writers, so equal strings mean equal values. It excludes expiry times,
 /// which are local to each node.

@@ -1,9 +1,9 @@
 //! Checks that member records never regress.
 //!
-//! Within one generation of a node, its record of a member never returns to a lower incarnation, or to an
-//! earlier status of the same incarnation. There are two exceptions: the record was removed (see
-//! `forgotten`), or the node may have been partitioned when it marked the member as down. `ledger` checks
-//! that sequence numbers and seen writes never regress.
+//! Until a node restarts, its record of a member never returns to a lower incarnation, or to an earlier
+//! status of the same incarnation. There are two exceptions: the record was removed (see the `forgotten`
+//! module), or the node may have been partitioned when it marked the member as down. The `ledger` module
+//! checks that sequence numbers and seen writes never regress.
 
 use super::{Checker, Property, View};
 use rumormill_core::{Generation, Members, Status};
@@ -36,7 +36,8 @@ fn went_back(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String
     last.iter().find_map(|was| match now.member(&was.id) {
         None => None,
         Some(is) if (is.incarnation, is.status) >= (was.incarnation, was.status) => None,
-        // The node may have marked the member as down, and revoked that, since the previous check.
+        // A node that was partitioned may revoke its own decision to mark a member as down. The member's
+        // status then moves backwards within one incarnation, which is allowed.
         Some(is) if may_be_wrong && was.status <= Status::Down && is.incarnation == was.incarnation => None,
         Some(is) => Some(format!(
             "changed {} from {} in incarnation {} back to {} in incarnation {}",

@@ -13,8 +13,8 @@ impl Checker for Bounded {
 
     fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         let nodes = view.sim.nodes();
-        // A node dials up to `links_max` links, and keeps up to twice as many including incoming ones. It
-        // exceeds that only temporarily, to refer joining nodes to other members.
+        // A node dials up to `links_max` links, and keeps up to twice as many including incoming ones. It may
+        // briefly exceed this total by the factor `PASSING_LINKS`, to refer joining nodes to other members.
         let links_max = view.fault_history.links_max().saturating_mul(2 * PASSING_LINKS);
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };

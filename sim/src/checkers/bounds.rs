@@ -4,26 +4,27 @@
 use crate::scenario::Network;
 use rumormill_core::{Duration, LimiterConfig, Tuning};
 
-/// The time after the last disturbance by which the cluster must have converged.
+/// Deadlines by which the cluster must have converged, measured from the last fault, write or other
+/// disturbance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// Deadline for membership: every node considers exactly the running members alive.
+    /// Time allowed until every node considers exactly the running members alive.
     pub members: Duration,
-    /// Deadline for data: all stores are equal. Never less than `members`, because a node cannot replicate to
-    /// members that it does not know.
+    /// Time allowed until all stores are equal. It is never less than `members`, because a node cannot
+    /// replicate to members that it does not know.
     pub equal: Duration,
 }
 
-/// Longest join backoff of the engine, including jitter. An isolated node may wait this long before its next
-/// attempt. Because the backoff doubles, it also never exceeds the time already spent retrying.
+/// Longest time that an engine waits between two attempts to join a cluster, including jitter. The wait
+/// doubles after each failed attempt, so it also never exceeds the time already spent retrying.
 const JOIN_BACKOFF_MAX: Duration = Duration::from_secs(36);
 
-/// Allowance for the network timeouts that detect broken links.
+/// Time added to the convergence deadlines so that network timeouts can detect broken links.
 const TIMEOUTS: Duration = Duration::from_secs(5);
 
-/// Number of rounds within which a member without links is assumed to be probed. Nodes choose some partners
-/// from the whole member list, so such a member is probed once in ten rounds on average. The probability of
-/// no probe in 70 rounds is below 0.1%.
+/// Number of gossip rounds within which a member without links is assumed to be probed. Nodes choose some
+/// gossip partners from the whole member list, so such a member is probed once in ten rounds on average. The
+/// probability of no probe in 70 rounds is below 0.1%.
 const UNPROBED_ROUNDS_MAX: u64 = 70;
 
 impl Bounds {
@@ -50,7 +51,8 @@ impl Bounds {
         Some(Self { members, equal: members + rounds })
     }
 
-    /// Returns the factor by which the rate limiter stretches a round, or `None` if it blocks all messages.
+    /// Returns the factor by which the rate limiter slows down gossip rounds, or `None` if it blocks all
+    /// messages.
     fn slowed_by_limit(tuning: &Tuning, nodes: u32) -> Option<u64> {
         let (tokens, period_us) = match tuning.limiter {
             LimiterConfig::Unlimited => return Some(1),
@@ -63,8 +65,9 @@ impl Bounds {
         if tokens == 0 {
             return None;
         }
-        // Each exchange takes a request, a response, two deltas and two member lists. Count outgoing and
-        // incoming exchanges, and add an allowance for probes.
+        // Estimate the messages that a node sends per round. An exchange with a peer takes six: a request, a
+        // response, two deltas and two member lists. Double that to cover exchanges that peers start, and add
+        // eight for probes.
         let wanted = u64::from(tuning.fanout.min(nodes)) * 12 + 8;
         let per_round = u64::from(tokens) * tuning.interval_us.as_micros() / period_us.as_micros().max(1);
         let per_window = period_us.as_micros() / tuning.interval_us.as_micros().max(1);
@@ -84,8 +87,9 @@ pub(crate) fn suspicion_longest(tuning: &Tuning, nodes: u32) -> Duration {
     tuning.probe_us * log * u64::from(tuning.suspicion_mult) * u64::from(tuning.suspicion_max_mult)
 }
 
-/// Returns an upper bound on the time to mark an unresponsive member as down: the wait for a probe, the probe
-/// timeouts at the worst local health, and the suspicion timeout.
+/// Returns an upper bound on the time to mark an unresponsive member as down. It is the sum of the wait until
+/// the member is probed, two probe timeouts at their maximum length (worst Lifeguard local health), and the
+/// suspicion timeout.
 fn detection(tuning: &Tuning, nodes: u32) -> Duration {
     let patience = tuning.probe_us * (u64::from(tuning.local_health_max) + 1);
     tuning.interval_us * UNPROBED_ROUNDS_MAX + patience * 2 + suspicion_longest(tuning, nodes)

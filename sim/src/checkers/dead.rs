@@ -1,5 +1,5 @@
-//! Checks that no node considers a stopped member active after the membership deadline. The deadline counts
-//! from the last disturbance, which is the stop itself or a later fault.
+//! Checks that all nodes detect a stopped member in time. No node may list the member as active once
+//! `Bounds::members` has passed since the member stopped, or since the last fault if that is later.
 
 use super::{Checker, Property, View};
 

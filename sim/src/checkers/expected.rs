@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 /// A difference between a store and the reference model, with its description.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mismatch {
-    /// A live write is not readable.
+    /// A write that has been neither overwritten nor deleted is not readable.
     Lost(String),
     /// A value is readable although it was deleted or never written.
     Undead(String),
@@ -29,15 +29,18 @@ pub(crate) enum Mismatch {
     Miscounted(String),
 }
 
-/// The time of a read, and the tolerance for expiry times in both directions.
+/// The simulated time at which a store is read (`now`), and how much earlier or later than expected a value
+/// may expire (`slack`).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     pub(crate) now: Instant,
     pub(crate) slack: Duration,
 }
 
-/// Compares the entries under a key with the reference model. Reports a mismatch only if they are wrong both
-/// with and without the allowance for purged tombstones and expired values.
+/// Compares the entries that a store has under `key` with the reference model.
+///
+/// The model is first evaluated strictly, and then allowing for writers that had purged tombstones and
+/// expired values. A mismatch is returned only if both evaluations find one.
 pub(crate) fn compare(
     ledger: &Ledger,
     (key, ops): (&Key, &[u32]),
@@ -58,7 +61,8 @@ pub(crate) fn compare(
 struct KeyWrites<'a> {
     all: Vec<(u32, &'a Op)>,
     held: Vec<(u32, &'a Op)>,
-    /// Whether to allow for the writer having purged tombstones and expired values.
+    /// Whether the comparison allows for writes that do not supersede an older value, because their writer
+    /// had already purged the relevant tombstone or expired value.
     forgetful: bool,
 }
 
@@ -76,7 +80,8 @@ impl<'a> KeyWrites<'a> {
         let is_silent = |(number, gone): &(u32, &Op)| {
             let not_yet =
                 || gone.seen.contains(at as usize) && !self.held.iter().any(|(held, _)| held == number);
-            // A value that expired by the clock of the later writer may not have expired on any other node.
+            // The writer of `by` may have purged a value that had expired by its own clock. Other nodes may
+            // not have expired that value yet, so `by` does not count as superseding it.
             by.forgot.contains(*number as usize)
                 && gone.place == by.place
                 && (not_yet() || (gone.effect != Effect::Deleted && *number == at))
@@ -84,7 +89,7 @@ impl<'a> KeyWrites<'a> {
         by.seen.contains(at as usize) && !(self.forgetful && self.all.iter().any(is_silent))
     }
 
-    /// Returns the live writes of a kind: those that no other seen write supersedes.
+    /// Returns the writes of the given kind that the store has seen and that no other seen write supersedes.
     fn standing(&self, kind: Kind) -> impl Iterator<Item = &'a Op> {
         let same = |a: &Op, b: &Op| a.place == b.place;
         let stands = move |(at, op): &&(u32, &'a Op)| {
@@ -167,7 +172,8 @@ impl<'a> KeyWrites<'a> {
         }))
     }
 
-    /// Compares a counter with the sum of the seen increments that no seen delete covers.
+    /// Compares a counter with its expected value: the sum of the increments that the store has seen,
+    /// excluding those removed by a delete that it has also seen.
     fn counter(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let held = || self.held.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
         let is_deleted = |at: u32, op: &Op| {

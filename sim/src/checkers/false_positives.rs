@@ -17,12 +17,13 @@ pub(super) struct FalsePositives {
     up: BTreeMap<NodeId, (Generation, Instant)>,
     /// The last time at which the path between two nodes was cut, keyed by the sorted pair of names.
     cut_at: BTreeMap<(NodeId, NodeId), Instant>,
-    /// Pairs of a member and the node that marked it as down since the previous check. Covers only members in
-    /// their first generation, because the event does not include the generation. Restarted members are
-    /// checked through the member lists.
+    /// Members that were marked as down since the previous check, each paired with the node that marked it.
+    /// Only members that have never restarted are recorded, because the trace event does not say which
+    /// generation it refers to. `on_check` covers restarted members by reading the member lists.
     held: Vec<(NodeId, NodeId)>,
-    /// Pairs of a node and a member that was already down when the node first learned of it. The node accepts
-    /// such a record unverified.
+    /// Pairs of a node and a member that was already down when the node first learned of it. The node
+    /// accepted that status from a peer without probing, so it does not count as the node's own false
+    /// positive.
     heard: BTreeSet<(NodeId, NodeId)>,
 }
 
@@ -66,7 +67,7 @@ impl Checker for FalsePositives {
                 self.heard.retain(|(by, _)| by != node);
             }
             TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => drop(self.up.remove(node)),
-            // The node has marked itself as left.
+            // A node that marks itself as left is shutting down, so it no longer counts as running.
             TraceEvent::Node(Event::Member { id, status: Status::Left, .. }) if id == node => {
                 self.up.remove(node);
             }
@@ -82,7 +83,8 @@ impl Checker for FalsePositives {
             TraceEvent::Node(Event::Member { id, .. }) => {
                 self.heard.remove(&(node.clone(), id.clone()));
             }
-            // A flapping link is cut by its schedule, so no scenario action reports the cut.
+            // Record cuts from the trace too. A flapping link is cut repeatedly without a scenario action, so
+            // `on_act` does not see those cuts.
             TraceEvent::Cut(others) => {
                 others.iter().for_each(|other| self.note_cut(node, other, record.at));
             }
@@ -101,7 +103,7 @@ impl Checker for FalsePositives {
             let Some(engine) = node.engine else { continue };
             for other in view.sim.iter().filter(|other| other.up) {
                 let is_held = engine.members().member(other.id).is_some_and(|member| {
-                    // A record of an earlier generation does not apply to the running node.
+                    // A down record from before the member's last restart is not a false positive.
                     member.status == Status::Down && member.generation == other.generation
                 });
                 let has_heard = || self.heard.contains(&(node.id.clone(), other.id.clone()));

@@ -10,7 +10,8 @@ use rumormill_core::{Duration, Instant, LimiterConfig, Tuning};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Longest member retention (`forget_us`) that a run waits for in order to check the removal of members.
+/// Longest `forget_us` setting (the time for which stopped members stay listed) for which a simulation is
+/// extended to check that those members are removed.
 const FORGET_WATCHED: Duration = Duration::from_secs(60);
 
 /// The active faults and the fault history of a run.
@@ -20,15 +21,16 @@ pub(crate) struct FaultHistory {
     tuning: Tuning,
     network: Network,
     links_max: u32,
-    /// Highest latency bound of any network configuration so far.
+    /// Highest possible frame latency under any network conditions that the simulation has had so far.
     longest: Duration,
     /// Whether any fault has made clocks or frame delays unpredictable.
     is_timing_unpredictable: bool,
-    /// Largest clock offset so far. A node whose clock jumps forward behaves as if that much time had passed.
+    /// Largest offset that any node's clock has had from the true time. A node whose clock jumps forward
+    /// behaves as if that much time had passed.
     skew: Duration,
     /// Whether the only disturbances so far were crashes, leaves and restarts.
     faultless: bool,
-    /// Like `faultless`, but also allows partitions and cut paths.
+    /// Whether the only disturbances so far were crashes, leaves, restarts, partitions and cut paths.
     only_cuts: bool,
     paused: BTreeSet<u32>,
     slow: BTreeMap<u32, Duration>,
@@ -64,10 +66,11 @@ impl FaultHistory {
         self.links_max
     }
 
-    /// Returns the maximum error of an expiry time.
+    /// Returns the maximum difference between the expected expiry time of a value and its expiry time on any
+    /// node.
     ///
-    /// The remaining TTL is transmitted as a duration, so each hop extends it by the transit time. The error
-    /// is unbounded if clocks are inaccurate or frames can be queued.
+    /// The remaining TTL is transmitted as a duration, so each hop extends it by the transit time. The
+    /// difference is unbounded if clocks are inaccurate or frames can be queued.
     pub(crate) fn expiry_error_max(&self, nodes: u32) -> Duration {
         if self.is_timing_unpredictable {
             Duration::from_micros(u64::MAX)
@@ -76,8 +79,8 @@ impl FaultHistory {
         }
     }
 
-    /// Returns how long a settled cluster is observed: long enough to probe a member, suspect it and mark it
-    /// as down.
+    /// Returns how long a simulation continues after the cluster has converged, to catch late false
+    /// positives. This is long enough to probe a member, suspect it and mark it as down.
     pub(crate) fn observation_period(&self, nodes: u32) -> Duration {
         self.tuning.probe_us * 2 + suspicion_longest(&self.tuning, nodes) + self.tuning.interval_us * 4
     }
@@ -91,8 +94,8 @@ impl FaultHistory {
         u64::from(up) * rounds * (u64::from(self.tuning.fanout) * 8 + 16)
     }
 
-    /// Returns how long a false positive may last in a settled cluster. This is zero unless the network still
-    /// loses frames.
+    /// Returns how long a running member may be wrongly marked as down after the cluster has converged. This
+    /// is zero unless the network still loses frames.
     pub(crate) fn false_positive_duration(&self, nodes: u32) -> Duration {
         if self.network.loss_ppm == 0 { Duration::ZERO } else { self.observation_period(nodes) * 2 }
     }
@@ -107,7 +110,8 @@ impl FaultHistory {
         self.only_cuts
     }
 
-    /// Returns [`Self::forget`] if it is short enough for a run to wait for, and zero otherwise.
+    /// Returns the time for which stopped members stay listed, or zero if that is too long for a simulation
+    /// to wait for their removal.
     pub(crate) fn forgets_within(&self) -> Duration {
         let forget = self.tuning.forget_us;
         if forget <= FORGET_WATCHED { forget } else { Duration::ZERO }
@@ -118,7 +122,8 @@ impl FaultHistory {
         self.tuning.forget_us
     }
 
-    /// Records an action. Every action counts as a disturbance, including one that ends a fault.
+    /// Records a scenario action and restarts the convergence deadlines. Every action counts as a
+    /// disturbance, including one that ends a fault.
     pub(crate) fn on_act(&mut self, act: &Act, now: Instant) {
         self.since = self.since.max(now);
         self.is_timing_unpredictable |= matches!(
@@ -182,7 +187,7 @@ impl FaultHistory {
         }
     }
 
-    /// Extends the last disturbance until `at`.
+    /// Treats the cluster as disturbed until `at`, so that the convergence deadlines start no earlier.
     pub(crate) fn wait_for(&mut self, at: Instant) {
         self.since = self.since.max(at);
     }
@@ -217,7 +222,8 @@ impl FaultHistory {
         if sim.has_cuts() || !self.paused.is_empty() {
             return None;
         }
-        // A seed may have stopped before it introduced the joining nodes to each other.
+        // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed
+        // node stops before it has introduced the joining nodes to each other.
         if !self.have_met.get() {
             self.have_met.set(sim.have_met());
             if !self.have_met.get() && sim.is_disconnected() {
@@ -225,8 +231,9 @@ impl FaultHistory {
             }
         }
         let disturbed = self.since.since(Instant::ZERO);
-        // An operator must intervene if a partition outlasted the member retention, or if a node returns
-        // after its peers have removed it and none of its seeds is running.
+        // No deadline applies if nodes may have removed each other from their member lists, because only an
+        // operator can reconnect them. This happens if a partition outlasts `forget_us`, or if a node
+        // restarts after its peers have removed it and none of its seed nodes is running.
         let is_forgotten = |after: Duration| self.tuning.forget_us < after * 2;
         if (is_forgotten(disturbed) && !self.faultless)
             || (is_forgotten(disturbed + self.skew) && sim.is_disconnected())
@@ -242,7 +249,8 @@ impl FaultHistory {
 fn responds_in_time(tuning: &Tuning, network: &Network) -> bool {
     let limiter = tuning.limiter;
     network.loss_ppm == 0
-        // A reordered handshake is invalid, and the two nodes then back off from each other.
+        // If another frame overtakes a handshake, the link fails and both nodes wait before they redial. That
+        // wait can exceed the probe timeout.
         && network.reorder_ppm == 0
         && network.bandwidth_bytes_per_s == 0
         && network.latency.longest() * 10 <= tuning.probe_us

@@ -18,16 +18,16 @@ pub(super) struct Forgotten {
 struct DownMembers {
     generation: Generation,
     gone: BTreeMap<NodeId, Incarnation>,
-    /// The members that were marked as down at the previous check. A partitioned node may have marked them
-    /// wrongly.
+    /// The members that this node listed as down at the previous check. If the node was partitioned, it may
+    /// have been wrong, so these members may become active again without a higher incarnation.
     down: BTreeSet<NodeId>,
 }
 
-/// Tolerance for the removal of a record. Ages are transmitted in whole seconds, and checks run once per
-/// second.
+/// Extra time that a node is given to remove a stopped member from its list. It is needed because the age of
+/// a member record is transmitted in whole seconds, and checks run only once per second.
 const COARSE: Duration = Duration::from_secs(3);
 
-/// Time after which an unfinished leave is considered complete.
+/// Time allowed for a graceful leave to complete. It is added to the deadline for removing a stopped member.
 const LEAVING: Duration = Duration::from_secs(10);
 
 impl Checker for Forgotten {

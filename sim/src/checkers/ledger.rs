@@ -13,7 +13,7 @@ use rumormill_core::store::{Key, Kind, Place, Reading, Store, Value};
 use rumormill_core::{Generation, Instant, State, Writer};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The effect of a write on its entry.
+/// What a write did to the register, counter or set element that it targeted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// A value was written to a register.
@@ -23,7 +23,8 @@ pub(crate) enum Effect {
         /// Expiry time in simulated time, if the value has a TTL.
         ends: Option<Instant>,
     },
-    /// The seen writes of a register, counter or set element were deleted.
+    /// A register, counter or set element was deleted. This removes only the writes that the deleting node
+    /// had seen.
     Deleted,
     /// An element was added to a set.
     Added,
@@ -44,14 +45,16 @@ pub(crate) struct Op {
     pub(crate) node: u32,
     pub(crate) at: Instant,
     pub(crate) dot: Dot,
-    /// The entry key. Deleting a counter or a set produces one write for each of its entry keys.
+    /// Identifies the store entry that the write changed. A counter or a set consists of several entries, so
+    /// deleting one produces a separate write for each entry.
     pub(crate) place: Place,
     pub(crate) effect: Effect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
     pub(crate) seen: Bits,
-    /// The tombstones and expired values in `seen` that the writer may already have purged. This write
-    /// does not supersede them explicitly. Neither does a later write whose writer knew of them only
-    /// through this write.
+    /// Ledger indices of the tombstones and expired values in `seen` that the writer may already have purged.
+    /// A purged entry is left out of the causal context that is sent to peers, so this write does not
+    /// explicitly supersede it. The same holds for a later write whose writer knew of the entry only through
+    /// this write.
     pub(crate) forgot: Bits,
 }
 
@@ -77,7 +80,7 @@ pub(crate) struct Ledger {
     expiring: BTreeSet<Key>,
 }
 
-/// The state before a write action, including the writer's last sequence number.
+/// The node and key of a write action, and the node's last sequence number before the action is applied.
 #[derive(Debug)]
 pub(crate) struct Before {
     node: u32,
@@ -119,7 +122,8 @@ impl Ledger {
         !self.expiring.is_empty()
     }
 
-    /// Captures the state before an action. Returns `None` unless the action is a write on a running node.
+    /// Captures the sequence number of the writing node before an action is applied, so that `after` can
+    /// identify the new writes. Returns `None` unless the action is a write on a running node.
     pub(crate) fn before(&self, act: &Act, sim: &Sim) -> Option<Before> {
         let (node, key) = act.written()?;
         let store = sim.node(node).engine?.state();
@@ -132,7 +136,8 @@ impl Ledger {
         let Before { node, key, last } = before;
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
-        // Removing an absent element or deleting an absent key produces no write.
+        // This range can be empty, because removing an absent element or deleting an absent key produces no
+        // write.
         for sequence in last + 1..=store.sequence() {
             let dot = Dot { writer: store.writer().clone(), sequence };
             self.number(&dot)?;
@@ -154,8 +159,9 @@ impl Ledger {
         let holder = &mut self.holders[node as usize];
         let version = store.version();
         if store.writer().generation != holder.generation {
-            // A node that restarted with its data must still have it. It may have restarted several times
-            // since the previous check, and lost its data in any of those restarts.
+            // A node that restarted with its data must still have all writes that it had before. `data_since`
+            // detects whether it lost its data in any restart since the previous check, as there may have
+            // been several.
             let has_kept = sim.node(node).data_since <= holder.generation;
             let mut keeps = if has_kept { core::mem::take(&mut holder.keeps) } else { Bits::default() };
             if let Some(promised) = sim.node(node).promised {
@@ -222,9 +228,9 @@ impl Ledger {
         for &other in ops.iter().filter(|&&other| holds.contains(other as usize)) {
             op.seen.insert(other as usize);
             let other = &self.ops[other as usize];
-            // A store entry tracks the highest sequence number seen per writer, so a write also covers
-            // everything that its predecessors covered. Counters differ: a delete covers only the totals that
-            // were present.
+            // A store entry tracks the highest sequence number seen per writer. A new write therefore also
+            // inherits the causal context of the earlier writes to its entry. Counters are the exception: a
+            // delete removes only the totals that the deleting node had.
             if op.place.kind() != Kind::Counter && other.place == op.place {
                 op.seen.extend(&other.seen);
                 op.forgot.extend(&other.forgot);

@@ -23,16 +23,17 @@ fn is_costly(kind: MessageKind, cause: Cause) -> bool {
         )
 }
 
-/// The recent sends of one node.
+/// The rate-limited messages that one node has sent, as counted from the trace.
 #[derive(Debug, Clone, Copy, Default)]
 struct Sent {
-    /// For a token bucket, the tokens in use after the last send, in millionths. For a fixed window, the
-    /// number of messages in the current window.
+    /// How much of its rate limit the node has used. For a token bucket, this is the tokens in use after the
+    /// last send, in millionths of a token. For a fixed window, it is the number of messages in the current
+    /// window.
     level: u64,
     last: Instant,
     window: u64,
     total: u64,
-    /// A leaving node may send all its pending messages regardless of the limit.
+    /// Whether the node is leaving the cluster. A leaving node is exempt from the rate limit.
     leaving: bool,
 }
 
@@ -40,16 +41,16 @@ struct Sent {
 #[derive(Debug)]
 pub struct Limit {
     limiter: LimiterConfig,
-    /// The start of each node's first window.
+    /// For each node, the time at which its first rate-limit window began.
     since: BTreeMap<NodeId, Instant>,
     sent: BTreeMap<NodeId, Sent>,
     most_in_window: u64,
     paused: BTreeSet<NodeId>,
-    /// The processing delay of each slow node. `late_until` is the time until which a node may still be
-    /// handling inputs queued under an earlier delay.
+    /// The processing delay of each slow node. When a delay changes, inputs that are already queued keep the
+    /// old delay, and `late_until` is the time by which all of those have been handled.
     slow: BTreeMap<NodeId, Duration>,
     late_until: Instant,
-    /// Whether any clock has had an offset or drift.
+    /// Whether any node's clock has been given an offset or a drift.
     clocks_differ: bool,
 }
 
@@ -68,7 +69,8 @@ impl Limit {
         }
     }
 
-    /// Switches to another rate limit at `now`. All nodes start with a full allowance.
+    /// Switches to another rate limit at `now`. If the limit differs from the current one, every node starts
+    /// again with all its tokens.
     pub fn change(&mut self, limiter: LimiterConfig, now: Instant) {
         if limiter != self.limiter {
             self.limiter = limiter;
@@ -185,8 +187,8 @@ impl Checker for Limit {
                 self.change(LimiterConfig::Unlimited, now)
             }
             Act::Tune(tuning) => self.change(tuning.limiter, now),
-            // Rate limiters use the nodes' local clocks, so their allowance can no longer be computed from
-            // simulated time.
+            // Stop checking the limit. Each rate limiter runs on its node's clock, so once a clock is wrong,
+            // the available tokens cannot be computed from simulated time.
             Act::Clock { .. } | Act::Drift { .. } => {
                 self.clocks_differ = true;
                 self.change(LimiterConfig::Unlimited, now);

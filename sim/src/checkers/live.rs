@@ -6,7 +6,8 @@ use super::{Checker, Property, View};
 use rumormill_core::Instant;
 use std::collections::BTreeMap;
 
-/// The start time of each current false positive, keyed by observer and member.
+/// For each pair of node indices (observer, member), the time since which the observer has wrongly considered
+/// the running member inactive.
 #[derive(Default)]
 pub(super) struct Live(BTreeMap<(u32, u32), Instant>);
 

@@ -57,7 +57,7 @@ pub enum Property {
     Convergence,
     /// A counter equals the sum of its increments.
     Counters,
-    /// Every stopped member is detected within the time bound.
+    /// Every node detects a stopped member within a bounded time.
     Dead,
     /// Deleted data does not reappear.
     Deleted,
@@ -136,7 +136,7 @@ impl fmt::Display for Property {
 pub struct Violation {
     /// The violated property.
     pub property: Property,
-    /// Time of detection, in microseconds since the start of the run.
+    /// Time at which the violation was detected, in microseconds since the start of the simulation.
     pub at_us: Duration,
     /// Description of the observed behaviour.
     pub what: String,
@@ -153,9 +153,10 @@ struct View<'a> {
     sim: &'a Sim,
     ledger: &'a Ledger,
     fault_history: &'a FaultHistory,
-    /// Reads that differ from the reference model, with their node and key.
+    /// Stored values that differ from the expected ones, each with the index of its node and its key.
     mismatches: &'a [(u32, Key, Mismatch)],
-    /// Treat all deadlines as passed. Used to test whether the cluster has already settled.
+    /// Whether checkers treat all convergence deadlines as passed. This is used to test whether the cluster
+    /// has converged ahead of those deadlines.
     due: bool,
 }
 
@@ -183,7 +184,8 @@ trait Checker {
         Ok(())
     }
 
-    /// Called when all records up to the current time have been processed.
+    /// Called after each batch of trace records, once all records up to the current simulated time have been
+    /// passed to `on_record`.
     fn on_records_end(&mut self, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }

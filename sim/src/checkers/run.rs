@@ -36,11 +36,13 @@ use serde::{Deserialize, Serialize};
 /// Interval between periodic checks, in simulated time.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Maximum number of events to handle before the trace is processed.
+/// Maximum number of simulator events to handle before the resulting trace records are passed to the
+/// checkers.
 const EVENTS_MAX: u32 = 4_096;
 
-/// Limit on the events per simulated second: a base value, and an allowance per pair of nodes. Exceeding it
-/// indicates an endless message loop. It is about ten times what a run with thousands of keys needs.
+/// Limit on simulator events per simulated second, as a base value and an additional number per pair of
+/// nodes. Exceeding the limit indicates an endless message loop. It is about ten times what a scenario with
+/// thousands of keys needs.
 const STORM: (u64, u64) = (100_000, 1_000);
 
 /// The result of a checked run.
@@ -48,12 +50,12 @@ const STORM: (u64, u64) = (100_000, 1_000);
 pub struct Checked {
     /// The violation that ended the run, if any.
     pub violation: Option<Violation>,
-    /// Whether the cluster settled before the end of the run. If it did not, the liveness properties were not
-    /// checked.
+    /// Whether the cluster converged, or its convergence deadline passed, before the end of the run. If
+    /// `false`, the liveness properties were not checked.
     pub settled: bool,
     /// Number of writes that nodes accepted.
     pub writes: u32,
-    /// Number of events handled.
+    /// Number of simulator events handled, such as timeouts, frame arrivals and actions.
     pub events: u64,
     /// Number of messages sent.
     pub messages: u64,
@@ -85,13 +87,14 @@ struct Run {
     ledger: Ledger,
     fault_history: FaultHistory,
     checkers: Vec<Box<dyn Checker>>,
-    /// For each node, the hash, tombstone count and generation of its store at the last comparison.
+    /// For each node, the hash, tombstone count and generation of its store when it was last compared with
+    /// the reference model. Used to skip unchanged stores.
     compared: Vec<Option<(StateHash, usize, Generation)>>,
     /// The last time at which a node restarted with its data.
     recovered_at: Option<Instant>,
     /// The time since which all liveness properties have held.
     settled_at: Option<Instant>,
-    /// Number of messages sent up to `settled_at`.
+    /// Total number of messages that had been sent when the cluster converged (at `settled_at`).
     sent_by_then: u64,
 }
 
@@ -193,7 +196,8 @@ impl Run {
             mismatches: &[],
             due: true,
         };
-        // Repeating a check does not change the state of a checker.
+        // This calls `on_check` a second time at the same instant. That is safe, because a repeated call does
+        // not change the state of a checker.
         let since = fault_history.map(|(since, _)| since).filter(|since| now >= *since);
         let since = since.filter(|_| self.checkers.iter_mut().all(|checker| checker.on_check(&view).is_ok()));
         let settled = since.is_some();
@@ -233,8 +237,8 @@ impl Run {
         let done = self.sim.apply(act.clone()).is_ok();
         self.fault_history.on_act(&act, self.sim.now());
         if let Act::Network(_) = act {
-            // Frames queued under the previous network conditions keep their arrival times and delay later
-            // frames.
+            // Frames sent under the previous network conditions keep their arrival times and delay later
+            // frames. The convergence deadlines therefore start only when the last of them has arrived.
             let arrivals = self.sim.in_flight().map(|flight| flight.arrives_at);
             self.fault_history.wait_for(arrivals.max().unwrap_or_default());
         }
@@ -276,14 +280,15 @@ impl Run {
                 stopped.push(node);
             }
         }
-        // The simulation is already ahead of the stop record, so check stops only after all records have been
-        // processed.
+        // The simulation has already advanced past the moment at which these nodes stopped. Call `on_stopped`
+        // only now, so that the checkers have seen all trace records up to the current time.
         stopped.into_iter().try_for_each(|node| self.on_stopped(node))?;
         self.run_hook(&[], |checker, view| checker.on_records_end(view))
     }
 
     fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {
-        // Other nodes may have received writes whose trace records have not been processed yet.
+        // Update the ledger for every node first, because other nodes may have received writes whose trace
+        // records have not been processed yet.
         (0..self.sim.nodes()).try_for_each(|node| self.see(node))?;
         self.run_hook(&[], |checker, view| checker.on_stopped(node, view))
     }
@@ -324,8 +329,8 @@ impl Run {
         let mut mismatches = Vec::new();
         let (now, slack) = (self.sim.now(), self.fault_history.expiry_error_max(self.sim.nodes()));
         // After a node restarts with its data, expired values may stay readable for a while, on that node and
-        // on peers that it syncs with. The node does not trust its own clock to expire them until peers
-        // confirm it.
+        // on peers that it syncs with. The node does not expire them until a peer has confirmed their expiry
+        // times, because its own clock may be wrong. Expiry is not checked during this period.
         let in_doubt = Duration::from_micros(DOUBTED_MAX.as_micros().saturating_add(slack.as_micros()));
         let is_in_doubt = self.recovered_at.is_some_and(|at| now.since(at) <= in_doubt);
         let moment = Moment { now, slack: if is_in_doubt { Duration::from_micros(u64::MAX) } else { slack } };
@@ -390,8 +395,9 @@ mod tests {
     use crate::swarm;
     use rumormill_core::{Strategy, Tuning};
 
-    /// The checker expects the hybrid strategy, but the nodes use one that is worse. This also shows that the
-    /// checker's preconditions hold in most generated scenarios.
+    /// Runs the nodes with a worse strategy than the hybrid one that the broadcast checker expects, so the
+    /// checker must report violations. This also shows that the checker's preconditions hold in most
+    /// generated scenarios.
     #[test]
     fn broadcast_checker_reports_missing_rumors_and_long_paths() {
         let outcome = |expected: &Scenario, strategy| {

@@ -22,7 +22,8 @@ impl Checker for Services {
     }
 }
 
-/// Describes an error in the services that `at` has recorded for `of`, if there is one.
+/// Compares the tags and services that node `at` has recorded for node `of` with the actual state of `of`.
+/// Returns a description of the difference, if there is one.
 fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
     let held = record(at, of)?;
     let Some(own) = record(of, of) else {

@@ -39,9 +39,10 @@ struct Up {
 /// The state of a node at the start of its leave.
 struct Departure {
     at: Instant,
-    /// The writes that the node had.
+    /// The writes that the node had when it started to leave, as indices into the ledger.
     had: Bits,
-    /// Possible handoff targets: the ready members that the node knew.
+    /// The members to which the leaving node could hand off its writes: those that it knew and that reported
+    /// being ready.
     handoff_targets: Vec<NodeId>,
 }
 
@@ -83,7 +84,7 @@ impl Checker for Survived {
                 let up = Up { since: record.at, readiness: Readiness::default(), has_met };
                 self.up.insert(node.clone(), up);
                 // If two nodes start concurrently, one may mistake the other's incomplete store for the full
-                // state.
+                // state. In that case, require no writes from either node.
                 self.required.remove(node);
                 self.required.values_mut().for_each(|required| *required = Bits::default());
                 let is_back = *generation > Generation(1) && self.required.is_empty();
@@ -91,8 +92,8 @@ impl Checker for Survived {
                 self.required.insert(node.clone(), required);
             }
             TraceEvent::Node(Event::Member { id, .. }) if id != node => {
-                // A node that was alone for this long has already become ready as the first node of a
-                // cluster.
+                // A node that meets no peer within `ALONE_MIN` assumes that it is the first node of a
+                // cluster, and becomes ready without syncing. Require no writes from it.
                 if let Some(up) = self.up.get_mut(node)
                     && !std::mem::replace(&mut up.has_met, true)
                     && record.at.since(up.since) >= ALONE_MIN
@@ -113,14 +114,15 @@ impl Checker for Survived {
         let ready = self.ready(view.sim);
         let node = |id: &NodeId| view.sim.index_of(id).map(|index| view.sim.node(index));
         let holds = |id: &NodeId| node(id).map(|node| view.ledger.holds(node.index));
-        // A node that knows no other active member must assume that it is the first of a cluster.
+        // A node that knows no other active member has no peer to sync with, so it may be ready without the
+        // required writes.
         let is_alone = |id: &NodeId| {
             node(id).and_then(|node| node.engine).is_none_or(|engine| engine.members().active_count() <= 1)
         };
         for id in &ready {
             let required =
                 self.required.remove(id).filter(|_| view.fault_history.is_faultless() && !is_alone(id));
-            // Writes that were lost with a crashed node cannot be recovered.
+            // Require only writes that some ready node still has. The others were lost with a crashed node.
             let is_there = |at: &usize| ready.iter().filter_map(holds).any(|holds| holds.contains(*at));
             if let (Some(required), Some(holds)) = (required, holds(id))
                 && let Some(lacks) = (0..view.ledger.ops().len())
@@ -164,8 +166,10 @@ impl Checker for Survived {
         let Some(lost) = had().filter(|at| !others.contains(*at)).find(matters) else { return Ok(()) };
         let lost = view.ledger.describe(lost, view.sim);
         let left_behind = view.sim.left_behind(node);
-        // The handoff target may have stopped just afterwards. If no peer responds at all, the node does not
-        // count its tombstones as unreplicated.
+        // A node that reports no unreplicated keys must have handed off all its writes, with two exceptions.
+        // Another node has since left or crashed, and may have been the handoff target. Or a fault may have
+        // kept all peers from responding, in which case the node does not count its tombstones as
+        // unreplicated.
         if left_behind == 0 && self.last_gone_at <= told.at && view.fault_history.loses_only_by_cuts() {
             return Err(format!("{id} reported a complete handoff, but no other node has {lost}"));
         }

@@ -1,4 +1,4 @@
-//! Checks the first sync.
+//! Checks the first sync, in which a node that has just started copies the store of one peer, its source.
 //!
 //! - A node that reports `synced` has seen every write that its source had seen when the transfer began.
 //! - A rolling restart loses no write that all nodes had. A restart counts as rolling if the node leaves
@@ -19,25 +19,28 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Synced {
     /// The writes that each node had seen before the current batch of trace records.
     seen: BTreeMap<NodeId, Bits>,
-    /// The writes that a sender had seen before it sent its first batch, by receiver and sender.
+    /// For each pair of receiver and sender, the writes that the sender had seen when it sent its first delta
+    /// to that receiver.
     offered: BTreeMap<(NodeId, NodeId), Bits>,
-    /// The source of each node's first sync, as last observed.
+    /// For each node, the peer from which it was last observed to be copying its initial data.
     sources: BTreeMap<NodeId, NodeId>,
-    /// Nodes that have been checked since they started.
+    /// The nodes whose first sync has completed and has been verified since they last started.
     checked: BTreeSet<NodeId>,
     /// The writes that all nodes had seen when a rolling restart stopped one of them.
     replicated: Bits,
     /// The node that is being restarted, and its generation before the restart.
     restarting: Option<(u32, Generation)>,
-    /// Set once a node has stopped other than as a step of a rolling restart.
+    /// Whether any node has crashed, or has left while another node was not synced. The rolling restart
+    /// guarantee then no longer applies.
     is_disorderly: bool,
 }
 
-/// Returns `true` if a rolling restart may continue with another node.
+/// Returns `true` if the node has completed its first sync, so that a rolling restart may stop the next node.
 fn has_synced(node: &NodeView<'_>) -> bool {
     node.engine.is_some_and(|engine| {
         let status = engine.sync_status();
-        // A restarted node that found no peer reports `synced` too, because it may be the first of its cluster.
+        // A restarted node that found no peer also reports `synced`, because it may be the first of its
+        // cluster. It has copied no data, so require a restarted node to have a sync source.
         let has_source = status.source.is_some() || engine.config().generation == Generation(1);
         status.state == SyncState::Synced && has_source
     })
@@ -88,7 +91,8 @@ impl Checker for Synced {
                 self.sources.remove(node);
                 self.checked.remove(node);
                 self.offered.retain(|(to, _), _| to != node);
-                // The batches that this node sent before its restart may never have arrived.
+                // Deltas that this node sent before its restart may never have arrived. Stop expecting their
+                // writes at the receivers, unless a receiver chose this node as its sync source.
                 for ((to, from), writes) in &mut self.offered {
                     if from == node && self.sources.get(to) != Some(node) {
                         *writes = Bits::default();

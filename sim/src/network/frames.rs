@@ -19,7 +19,7 @@ pub(crate) struct Flight {
     pub(crate) link: u64,
     pub(crate) from: u32,
     pub(crate) to: u32,
-    /// Index of the receiving end of the link.
+    /// The end of the link that receives the frame: 0 for the dialling end, 1 for the accepting end.
     pub(crate) end: u8,
     pub(crate) tag: Tag,
     pub(crate) sent_at: Instant,
@@ -34,9 +34,10 @@ pub(crate) struct Flight {
 /// The result of sending a frame.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sent {
-    /// Number of copies in flight.
+    /// Number of copies of the frame that are in flight: 2 if the network duplicated it, otherwise 1.
     pub(crate) copies: u32,
-    /// Time at which the write completes. `None` if it is blocked until the receiver reads.
+    /// Time at which the sender finishes writing the frame to the link. `None` if the sender is blocked until
+    /// the receiver reads from its full buffer.
     pub(crate) written_at: Option<Instant>,
 }
 
@@ -114,8 +115,9 @@ impl Connections {
         self.flights.insert(self.flights_made, flight);
     }
 
-    /// Reserves bandwidth for a frame. Returns its departure time, and the time at which the write completes
-    /// unless the receive buffer is full.
+    /// Reserves bandwidth for a frame towards `end`. Returns the time at which the frame departs and the time
+    /// at which the sender's write completes. The second time is `None` if a full receive buffer blocks the
+    /// write.
     fn write(&mut self, link: u64, end: u8, bytes: u64, now: Instant) -> (Instant, Option<Instant>) {
         let bandwidth = self.network.bandwidth_bytes_per_s;
         let Some(made) = self.links.get_mut(&link) else { return (now, Some(now)) };
@@ -132,14 +134,16 @@ impl Connections {
         (leaves_at, (!held_up).then_some(leaves_at))
     }
 
-    /// Adds unread bytes to the receive buffer of an end.
+    /// Adds `bytes` to the receive buffer at one end of a link, for a frame that the process has not read
+    /// yet.
     pub(crate) fn leave_unread(&mut self, link: u64, end: u8, bytes: usize) {
         if let Some(made) = self.links.get_mut(&link) {
             made.unread_bytes[usize::from(end)] += bytes as u64;
         }
     }
 
-    /// Removes bytes from the receive buffer of an end, and completes blocked writes if there is space again.
+    /// Removes `bytes` from the receive buffer at one end of a link. If the buffer is then no longer full,
+    /// the sender's blocked writes complete.
     pub(crate) fn read(&mut self, link: u64, end: u8, bytes: usize, now: Instant, queue: &mut Queue) {
         let Some(made) = self.links.get_mut(&link) else { return };
         let at = usize::from(end);
@@ -151,7 +155,8 @@ impl Connections {
         }
     }
 
-    /// Returns the arrival time at an end, delayed if necessary to preserve the order on the link.
+    /// Returns the time at which a frame reaches one end of a link. This is `at`, or later if the frame would
+    /// otherwise overtake an earlier one.
     pub(super) fn arrival(&mut self, link: u64, end: u8, at: Instant, lost: bool) -> Instant {
         let Some(made) = self.links.get_mut(&link) else { return at };
         let last = &mut made.last_arrival[usize::from(end)];
@@ -174,7 +179,8 @@ impl Connections {
         Some((flight, end.map_or(LinkId::Accepted(0), |end| end.id)))
     }
 
-    /// Marks a frame in flight as dropped. It stays listed until its arrival time.
+    /// Marks a frame in flight as dropped. It remains in the list of frames in flight until it would have
+    /// arrived.
     pub(crate) fn drop_frame(&mut self, frame: u64) -> Result<(), ActError> {
         let flight = self.flights.get_mut(&frame).filter(|flight| flight.lost.is_none());
         let flight = flight.ok_or(ActError::NotUnderWay(frame))?;

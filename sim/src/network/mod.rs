@@ -55,18 +55,21 @@ pub(crate) struct End {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
-    /// The dialling end and the accepting end. The latter has no ID and is not open until it accepts.
+    /// The dialling end at index 0, and the accepting end at index 1. The accepting end has no link ID and is
+    /// not open until its host accepts the connection.
     pub(crate) ends: [End; 2],
     pub(crate) dialed_at: Instant,
-    /// Whether the dialling end has received the acceptance.
+    /// Whether the dialling end has learned that its connection request was accepted.
     pub(crate) up: bool,
-    /// Arrival time of the last frame to each end. Later frames do not overtake that frame.
+    /// For each end of the link, the arrival time of the last frame sent to it. Later frames do not overtake
+    /// that frame.
     last_arrival: [Instant; 2],
-    /// The time until which the bandwidth towards each end is in use.
+    /// For each end of the link, the time until which earlier frames to it occupy the bandwidth.
     busy_until: [Instant; 2],
-    /// Number of unread bytes at each end.
+    /// For each end of the link, the number of bytes that have arrived but that its process has not read.
     unread_bytes: [u64; 2],
-    /// Number of writes towards each end that are blocked by its full receive buffer.
+    /// For each end of the link, the number of frames to it whose sender is blocked because its receive
+    /// buffer is full.
     held_up: [u32; 2],
     /// Whether the link lost a frame on a cut path and will therefore break.
     doomed: bool,
@@ -119,8 +122,9 @@ impl Connections {
         self.flights.get(&id)
     }
 
-    /// Sends a connection request and returns the number of the new link. If the address belongs to no host,
-    /// the request is refused after one latency, which models a failed lookup.
+    /// Sends a connection request from node `from` to node `to`, and returns the number of the new link. `to`
+    /// is `None` if the dialled address belongs to no host. The request is then refused after one network
+    /// latency, which models a failed name lookup.
     pub(crate) fn dial(
         &mut self,
         from: u32,
@@ -169,7 +173,7 @@ impl Connections {
         }
     }
 
-    /// Records that the acceptance has reached the dialling end.
+    /// Marks a link as established, once the dialling end has learned that its request was accepted.
     pub(crate) fn accept(&mut self, link: u64) {
         if let Some(made) = self.links.get_mut(&link) {
             made.up = true;
@@ -199,7 +203,8 @@ impl Connections {
         let Some(made) = self.links.get_mut(&link) else { return };
         made.closed = said;
         if why == CloseReason::Reset {
-            // A reset does not wait for unwritten frames.
+            // A crashed host discards the frames that it had not finished writing, so the reset has to wait
+            // only for frames that were fully written.
             let sent = self.flights.values().filter(|flight| flight.link == link && flight.end == other);
             let written = sent.filter(|flight| flight.written_at <= now).map(|flight| flight.arrives_at);
             made.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
@@ -212,8 +217,11 @@ impl Connections {
         self.end(link, end);
     }
 
-    /// Closes an end whose link has terminated, and returns that end with the peer's close reason. Returns
-    /// `None` if the end is already closed, or if a cut path delays the notification.
+    /// Closes one end of a link that the peer has closed or that has broken. Returns the end, and the peer's
+    /// close reason if it gave one.
+    ///
+    /// Returns `None` if the end is already closed, or if a cut path keeps it from noticing until the link
+    /// times out.
     pub(crate) fn break_end(
         &mut self,
         (link, end, why): (u64, u8, CloseReason),
@@ -234,7 +242,8 @@ impl Connections {
         Some((told, said))
     }
 
-    /// Closes the dialling end after a failed request. Returns that end if it was still open.
+    /// Closes the dialling end of a link whose connection request failed. Returns that end if it was still
+    /// open.
     pub(crate) fn refuse(&mut self, link: u64) -> Option<End> {
         let made = self.links.get(&link).filter(|made| !made.up)?;
         let dialer = made.ends[0];
@@ -278,13 +287,15 @@ impl Connections {
         }
     }
 
-    /// Ends the partition and all cuts. Links that lost frames break after one latency.
+    /// Ends the partition and all cuts. A link that lost frames in the meantime cannot continue, and breaks
+    /// one network latency later.
     pub(crate) fn heal(&mut self, now: Instant, queue: &mut Queue) {
         self.paths.heal();
         self.break_doomed(now, queue);
     }
 
-    /// Restores the path between two nodes. Links that lost frames break after one latency.
+    /// Restores the path between two nodes. A link that lost frames while the path was cut cannot continue,
+    /// and breaks one network latency later.
     pub(crate) fn restore(&mut self, a: u32, b: u32, now: Instant, queue: &mut Queue) {
         self.paths.restore(a, b);
         self.break_doomed(now, queue);

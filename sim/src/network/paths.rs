@@ -6,20 +6,23 @@ use rumormill_core::{Duration, hash};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Paths {
-    /// The partition group of each node. Empty if there is no partition.
+    /// For each node, the number of the partition group that it belongs to. Empty if the network is not
+    /// partitioned.
     groups: Vec<u32>,
-    /// Blocked directions, as pairs of sender and receiver.
+    /// Pairs of node indices (sender, receiver) for which traffic is blocked in that direction.
     cuts: Set<(u32, u32)>,
     /// Latency overrides, keyed by the sorted pair of nodes.
     latencies: Map<(u32, u32), Latency>,
-    /// Number of nodes in each zone. The remaining nodes form one further zone.
+    /// Number of nodes in each zone. Nodes are assigned to zones in index order, and any remaining nodes form
+    /// one more zone.
     zones: Vec<u32>,
     between_zones: Option<Latency>,
-    /// The range from which the constant latency of each pair of nodes is drawn.
+    /// Minimum and maximum latency set by `Act::Distances`. Each pair of nodes gets a constant latency from
+    /// this range.
     distances: Option<(Duration, Duration)>,
-    /// The delay with which a node reads incoming frames.
+    /// For each node affected by `Act::ReadLate`, the delay with which it reads incoming frames.
     late: Map<u32, Latency>,
-    /// Additional latency of all frames to and from a node.
+    /// For each node affected by `Act::Move`, the latency added to all frames to and from it.
     away: Map<u32, Duration>,
 }
 
@@ -33,8 +36,8 @@ impl Paths {
         !self.cuts.is_empty() || !self.groups.is_empty()
     }
 
-    /// Returns the blocked directions as sorted pairs of sender and receiver, excluding those blocked only by
-    /// a partition.
+    /// Returns the sorted pairs (sender, receiver) for which traffic was cut individually. Pairs that are
+    /// separated only by a partition are not included.
     pub(crate) fn cuts(&self) -> impl Iterator<Item = (u32, u32)> {
         self.cuts.iter().copied()
     }

@@ -9,7 +9,7 @@ use rumormill_core::store::{Key, Value};
 use rumormill_core::{Health, Service};
 use serde::{Deserialize, Serialize};
 
-/// Maximum processing delay of a slow node. It equals the maximum latency.
+/// Maximum processing delay of a slow node. It equals the maximum network latency, `LATENCY_MAX`.
 pub const SLOW_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum clock offset in either direction: ten years. A dead clock battery can cause larger errors, but ten
@@ -20,8 +20,8 @@ pub const SKEW_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 /// (the limit of NTP, RFC 5905). Larger values model virtual machines that are starved of CPU time.
 pub const DRIFT_PPM_MAX: u32 = 500_000;
 
-/// Minimum mean duration of the up and down phases of flapping and churn. It limits the number of state
-/// changes, and is shorter than any timeout.
+/// Minimum mean time for which a flapping link or a node under churn stays up or down. It limits the number
+/// of state changes, and is shorter than any timeout.
 pub const TURN_MIN: Duration = Duration::from_millis(1);
 
 /// An action applied to the cluster from outside, such as a write or a fault. Nodes are identified by their
@@ -86,7 +86,7 @@ pub enum Act {
         /// The element to remove.
         value: serde_json::Value,
     },
-    /// Deletes the entries of all kinds under a key.
+    /// Deletes a key, whether it contains a register, a counter or a set.
     Delete {
         /// The node that accepts the write.
         node: u32,
@@ -98,7 +98,7 @@ pub enum Act {
         /// The node to crash.
         node: u32,
     },
-    /// Restarts a stopped node with a new generation. It uses the first nodes of the cluster as seeds.
+    /// Restarts a stopped node with a new generation. It rejoins through the nodes with the lowest indices.
     Restart {
         /// The node to restart.
         node: u32,
@@ -138,7 +138,7 @@ pub enum Act {
     Slow {
         /// The node to slow down.
         node: u32,
-        /// Delay in microseconds. 0 ends the fault.
+        /// Time for which each input of the node is delayed, in microseconds. 0 restores normal speed.
         delay_us: Duration,
     },
     /// Delays the incoming frames of a node but not its timers. This models a process that is starved of CPU
@@ -146,7 +146,7 @@ pub enum Act {
     ReadLate {
         /// The affected node.
         node: u32,
-        /// Distribution of the delay. `None` ends the fault.
+        /// Distribution of the delay with which the node reads each frame. `None` removes the delay.
         #[serde(default)]
         by: Option<Latency>,
     },
@@ -173,25 +173,25 @@ pub enum Act {
     },
     /// Blocks the traffic between two nodes in both directions.
     CutLink {
-        /// One end of the link.
+        /// Index of the first of the two nodes whose traffic is blocked.
         a: u32,
-        /// The other end of the link.
+        /// Index of the second of the two nodes whose traffic is blocked.
         b: u32,
     },
     /// Blocks the traffic between two nodes in one direction.
     CutOneWay {
-        /// The sending node.
+        /// Index of the node whose frames to `to` are blocked.
         from: u32,
-        /// The node that no longer receives the sender's frames.
+        /// Index of the node that no longer receives frames from `from`.
         to: u32,
     },
-    /// Ends the partition, all cuts and all flapping.
+    /// Ends any network partition, restores all cut paths, and stops links from flapping.
     Heal,
     /// Overrides the latency between two nodes for subsequent frames.
     DelayLink {
-        /// One end of the link.
+        /// Index of the first of the two nodes whose latency is overridden.
         a: u32,
-        /// The other end of the link.
+        /// Index of the second of the two nodes whose latency is overridden.
         b: u32,
         /// The new latency. `None` removes the override.
         #[serde(default)]
@@ -199,45 +199,46 @@ pub enum Act {
     },
     /// Divides the nodes into zones, in index order. Each node advertises its zone in the tag `zone`.
     Zones {
-        /// Number of nodes in each zone. The remaining nodes form one further zone.
+        /// Number of nodes in each zone. Any nodes beyond the sum of these sizes form one more zone.
         sizes: Vec<u32>,
         /// Latency between different zones.
         latency: Latency,
     },
     /// Gives each pair of nodes a constant latency, drawn from a uniform distribution.
     Distances {
-        /// Minimum latency, in microseconds.
+        /// Lowest latency that a pair of nodes can be given, in microseconds.
         min_us: Duration,
-        /// Maximum latency, in microseconds.
+        /// Highest latency that a pair of nodes can be given, in microseconds.
         max_us: Duration,
     },
     /// Repeatedly cuts and restores the path between two nodes, at random intervals.
     Flap {
-        /// One end of the link.
+        /// Index of the node at one end of the flapping path.
         a: u32,
-        /// The other end of the link.
+        /// Index of the node at the other end of the flapping path.
         b: u32,
         /// Mean time for which the path is open, in microseconds.
         up_us: Duration,
         /// Mean time for which the path is cut, in microseconds.
         down_us: Duration,
-        /// End of the fault, in microseconds since the start of the run. The path is open afterwards.
+        /// Time at which the flapping ends, in microseconds since the start of the run. The path is open
+        /// afterwards.
         until_us: Duration,
     },
     /// Repeatedly crashes and restarts nodes, at independent random intervals.
     Churn {
-        /// The affected nodes. An empty list selects all nodes.
+        /// Indices of the nodes that crash and restart. An empty list selects all nodes.
         #[serde(default)]
         nodes: Vec<u32>,
-        /// Mean uptime, in microseconds.
+        /// Mean time for which a node runs before it crashes, in microseconds.
         up_us: Duration,
-        /// Mean downtime, in microseconds.
+        /// Mean time between the crash of a node and its restart, in microseconds.
         down_us: Duration,
         /// Whether the nodes keep their data across restarts.
         #[serde(default)]
         data: bool,
-        /// End of the fault, in microseconds since the start of the run. Nodes that it has crashed are
-        /// restarted at that time.
+        /// Time at which the churn ends, in microseconds since the start of the run. Nodes that are down
+        /// because of the churn are restarted at that time.
         until_us: Duration,
     },
     /// Drops a frame that is in flight.
@@ -278,9 +279,9 @@ pub enum Act {
     },
     /// Adds latency to all frames to and from a node.
     Move {
-        /// The affected node.
+        /// Index of the node whose frames take longer.
         node: u32,
-        /// Additional latency, in microseconds. 0 ends the fault.
+        /// Latency added to each frame to or from the node, in microseconds. 0 restores the normal latency.
         away_us: Duration,
     },
 }

@@ -21,7 +21,7 @@ pub enum ScenarioError {
     Chance {
         /// The kind of fault: loss, duplication or reordering.
         what: &'static str,
-        /// The given probability, in parts per million.
+        /// The rejected probability, in parts per million.
         ppm: u32,
     },
     /// A latency is out of range.
@@ -36,9 +36,9 @@ pub enum ScenarioError {
     /// An action refers to a node that does not exist.
     #[error("node {node} does not exist: nodes are numbered 0 to {last}")]
     NoSuchNode {
-        /// The given index.
+        /// The node index that is out of range.
         node: u32,
-        /// The highest valid index.
+        /// The highest valid node index.
         last: u32,
     },
     /// A partition lists a node more than once.
@@ -56,7 +56,7 @@ pub enum ScenarioError {
     /// A clock drift is out of range.
     #[error("invalid clock drift of {0} ppm: expected -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX}")]
     Drift(i32),
-    /// The up or down phase of flapping or churn is too short.
+    /// A `Flap` or `Churn` action has a mean up time or down time below `TURN_MIN`.
     #[error("the mean up and down times must each be at least {TURN_MIN}")]
     Turn,
     /// A key is invalid.
@@ -71,7 +71,7 @@ pub enum ScenarioError {
     /// An action of the scenario is invalid.
     #[error("act {index}: {why}")]
     Act {
-        /// Position of the action in the list, counted from 0.
+        /// Position of the invalid action in `Scenario::acts`, counted from 0.
         index: usize,
         /// The reason why the action is invalid.
         why: Box<ScenarioError>,

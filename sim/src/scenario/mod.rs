@@ -14,7 +14,8 @@ use rumormill_core::store::Limits;
 use rumormill_core::{Address, Duration, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of nodes in a scenario. One browser tab can run the spread experiment at this size.
+/// Maximum number of nodes in a scenario. At this size, one browser tab can still simulate the propagation of
+/// a write.
 pub const NODES_MAX: u32 = 10_000;
 
 /// Maximum number of actions in a scenario, far more than an interactive session produces.
@@ -42,7 +43,8 @@ pub struct Scenario {
     pub first_round: FirstRound,
     /// Batch sizes and retention limits of the stores.
     pub limits: Limits,
-    /// Number of nodes, starting at index 0, that imitate a newer protocol version.
+    /// Number of nodes, starting at index 0, that imitate a newer protocol version in order to test rolling
+    /// upgrades.
     pub ahead: u32,
     /// Initial network conditions.
     pub network: Network,
@@ -90,7 +92,7 @@ pub enum Start {
     /// All nodes start with the complete member list.
     #[default]
     Known,
-    /// All other nodes join through node 0 simultaneously.
+    /// Every node except node 0 joins the cluster through node 0, all at the same time.
     Join,
 }
 

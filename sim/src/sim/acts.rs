@@ -14,10 +14,12 @@ use rumormill_core::{
 };
 use rumormill_core::{InvalidMetadata, Service};
 
-/// Number of seeds of a restarted node. They are the other nodes with the lowest indices.
+/// Number of seed nodes through which a restarted node rejoins. The nodes with the lowest indices are used,
+/// excluding the restarted node itself.
 const SEEDS: u32 = 3;
 
-/// Time limit for the handoff of a leaving node, the same as in the `rumormill` binary.
+/// Time limit for a leaving node to hand off its writes to a peer. The `rumormill` binary uses the same
+/// limit.
 const LEAVE_MAX: Duration = Duration::from_secs(4);
 
 /// The tag in which nodes advertise their zone.
@@ -58,7 +60,7 @@ pub enum ActError {
     #[error("cannot drop message {0}: handshakes are never lost")]
     #[doc(alias = "handshake")]
     Greeting(u64),
-    /// The node has reached its limit for services.
+    /// The service cannot be published, because the node has reached its limit for services.
     #[error(transparent)]
     Service(#[from] InvalidMetadata),
     /// The service to withdraw does not exist.
@@ -132,7 +134,7 @@ impl Sim {
     fn set_zone_tag(&mut self, node: u32) {
         if let Some(zone) = self.connections.paths.zone(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
-            // A stopped node sets the tag when it restarts.
+            // Ignore the error for a stopped node, which sets its zone tag when it restarts.
             let _ = self.ask(node, |engine, now| engine.set_tags(tags, now));
         }
     }
@@ -178,7 +180,7 @@ impl Sim {
         self.hosts[node].generation.0 += 1;
         let recovered = kept.is_some();
         let mut store = self.open_disk(node, kept);
-        // A node that restarts with its data contacts the seeds too.
+        // Configure seed nodes even if the node has recovered its data. `joins` lists the exceptions.
         let join: Vec<Address> =
             self.joins(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
         let host = &mut self.hosts[node];
@@ -368,8 +370,9 @@ impl Sim {
         }
     }
 
-    /// Returns the seeds of a node for its current generation. In a run with power cuts, a node that has
-    /// saved contacts gets no seeds and must rejoin through those contacts.
+    /// Returns the indices of the seed nodes through which a starting node joins. In a scenario with power
+    /// cuts, a node that has peer addresses saved on disk gets no seed nodes and must rejoin through those
+    /// addresses.
     fn joins(&self, node: u32) -> Vec<u32> {
         if self.storage.is_some() && !self.hosts[node].contacts.is_empty() {
             return Vec::new();
@@ -385,8 +388,8 @@ impl Sim {
         (0..self.scenario.nodes).filter(move |&other| other != node).take(count as usize).collect()
     }
 
-    /// Returns `true` if the running nodes are not all connected through member lists, seeds or saved
-    /// contacts. Such a cluster cannot merge without an operator.
+    /// Returns `true` if the running nodes fall into groups that cannot find each other through member lists,
+    /// seed nodes or saved peer addresses. Such a cluster cannot merge without an operator.
     pub(crate) fn is_disconnected(&self) -> bool {
         !self.leads_to_all(|one, other| {
             lists(one, other)

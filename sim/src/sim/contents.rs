@@ -10,9 +10,9 @@ use rumormill_core::{Codec, Writer};
 /// A write contained in a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Carried {
-    /// The writer that made the write.
+    /// Writer ID (node name and generation) under which the write was made.
     pub writer: Writer,
-    /// Sequence number of the write for that writer.
+    /// Sequence number of the write. Each writer numbers its own writes consecutively.
     pub sequence: u32,
     /// The key that was written.
     pub key: String,
@@ -21,8 +21,11 @@ pub struct Carried {
 }
 
 impl Sim {
-    /// Returns the live writes in a frame that is in flight or retained, in order. Returns `None` if the
-    /// frame or its contents are not available. `id` is [`InFlight::id`](super::InFlight::id).
+    /// Decodes a frame and returns the writes that it carries, in order. `id` is
+    /// [`InFlight::id`](super::InFlight::id).
+    ///
+    /// Returns `None` unless the frame is still in flight, or its contents were retained after arrival (see
+    /// `keep_landed`).
     pub fn contents(&self, id: u64) -> Option<Vec<Carried>> {
         let deltas = self.deltas(id)?;
         let carried = |(writer, sequence, place, content): (&Writer, u32, &Place, &Content)| Carried {
@@ -34,7 +37,8 @@ impl Sim {
         Some(deltas.iter().flat_map(Delta::writes).map(carried).collect())
     }
 
-    /// Returns `true` if the frame contains the tracked write or a write that supersedes it.
+    /// Returns `true` if the frame with the given ID contains the write that `watch` tracks, or a write that
+    /// supersedes it.
     pub fn carries(&self, id: u64, watch: &Watch) -> bool {
         let Some(place) = &watch.place else { return false };
         let covers = |delta: &Delta| delta.covers(&watch.writer, watch.sequence, place);

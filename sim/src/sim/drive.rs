@@ -84,7 +84,8 @@ impl Sim {
                 }
                 Output::Event(event) => {
                     match &event {
-                        // The engine emits this event immediately before the corresponding `Output::Send`.
+                        // Save the message's metadata for the `Output::Send` that the engine emits
+                        // immediately after this event.
                         &Event::Sent { number, kind, cause, writes, .. } => {
                             tag = Some(Tag { number, kind, cause, writes });
                         }
@@ -160,7 +161,8 @@ impl Sim {
         self.hosts[node].links.insert(id, (link, 0));
     }
 
-    /// Sends a frame. Returns `true` if the write has already completed.
+    /// Sends a frame on a link. Returns `true` if the engine can be notified immediately that the frame was
+    /// written, and `false` if it must wait for bandwidth or buffer space.
     fn send(&mut self, node: u32, link: LinkId, tag: Tag, frame: Bytes) -> bool {
         let Some(&at) = self.hosts[node].links.get(&link) else { return true };
         self.totals.messages += 1;
@@ -233,8 +235,8 @@ impl Sim {
         }
     }
 
-    /// Notifies an end that its link has terminated, with the peer's close reason if there is one and with a
-    /// transport error otherwise.
+    /// Notifies the engine at one end of a link that the link has terminated. The engine receives the peer's
+    /// close reason if there is one, and a transport error otherwise.
     fn unlink(&mut self, end: End, said: Option<Refusal>, (failure, reason): (LinkFailure, &'static str)) {
         let link = end.id;
         self.hosts[end.node].links.remove(&link);
@@ -264,7 +266,8 @@ impl Sim {
     pub(super) fn lose(&mut self, flight: &Flight, fate: Fate) {
         let Tag { number, kind, .. } = flight.tag;
         self.payloads_in_flight -= u32::from(kind.is_payload());
-        // The loss of a duplicate is not counted.
+        // A lost duplicate is not counted, because it is an extra copy that the network made and no node
+        // sent.
         if !flight.copy {
             self.totals.lost += 1;
             let to = self.hosts[flight.to].id.clone();

@@ -29,7 +29,8 @@ struct Plan {
     is_down: bool,
 }
 
-/// The active schedules, at most one per node and one per link.
+/// The active schedules for flapping links and for nodes under churn. There is at most one per link and one
+/// per node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Plans {
     plans: Map<u32, Plan>,
@@ -62,7 +63,8 @@ impl Plans {
 }
 
 impl Plan {
-    /// Samples the duration of the current phase, uniformly between zero and twice its mean.
+    /// Samples how long the link or node stays in its current state (up or down), uniformly between zero and
+    /// twice the configured mean.
     fn draw(&mut self) -> Duration {
         let mean = if self.is_down { self.down } else { self.up };
         Duration::from_micros(1 + self.dice.below(mean.as_micros().saturating_mul(2)))
@@ -101,7 +103,8 @@ impl Sim {
         self.next_turn(number);
     }
 
-    /// Schedules the next state change, or removes the schedule if it has ended.
+    /// Queues the next change between up and down for a flapping link or a node under churn. Removes the
+    /// schedule instead if it has reached its end time.
     fn next_turn(&mut self, number: u32) {
         let Some(plan) = self.plans.plans.get_mut(&number) else { return };
         let next = self.now + plan.draw();

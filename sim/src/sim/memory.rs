@@ -1,5 +1,5 @@
-//! History that a run retains for inspection: landed frames with their contents, and the progress of the
-//! latest write. It does not affect the run.
+//! History that a simulation retains for inspection: frames that have arrived or were lost ("landed" frames),
+//! and the propagation of the latest write. Retaining it does not affect the simulation.
 
 use super::{InFlight, Sim, Totals};
 use crate::network::Flight;
@@ -13,19 +13,21 @@ pub(super) struct Landed {
     pub(super) frame: Option<Bytes>,
 }
 
-/// Maximum total size of retained frame contents. It is many times the size of 2,000 typical rumors.
+/// Maximum total size of the frame contents that are retained for inspection, in bytes. This is far more than
+/// 2,000 rumor messages of typical size need.
 const LANDED_BYTES_MAX: u64 = 4_000_000;
 
-/// A point in time at which another node received the latest write.
+/// A snapshot of the cluster's progress, taken each time one more node receives the latest write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
-    /// Simulated time of the delivery.
+    /// Simulated time at which the node received the latest write.
     pub at: Instant,
-    /// Number of running nodes that had the write at that time.
+    /// Number of running nodes that had the latest write after this delivery.
     pub informed: u32,
-    /// Number of running nodes at that time.
+    /// Number of nodes that were running when the write was delivered.
     pub up: u32,
-    /// Counters of the run, including the messages that the node forwarded immediately.
+    /// Traffic counters of the simulation after this delivery. They include the messages with which the
+    /// receiving node immediately forwarded the write.
     pub totals: Totals,
 }
 
@@ -38,7 +40,8 @@ impl Sim {
         }
     }
 
-    /// Returns the retained frames, in order of their arrival times.
+    /// Returns the frames that were retained after they arrived or were lost, in order of their arrival
+    /// times.
     pub fn landed(&self) -> impl DoubleEndedIterator<Item = &InFlight> + ExactSizeIterator {
         self.landed.iter().map(|landed| &landed.flight)
     }
@@ -49,14 +52,15 @@ impl Sim {
         self.landed_bytes
     }
 
-    /// Sets the number of retained [`Step`]s and clears the existing ones. The default is 0. The oldest step
-    /// is dropped when the limit is reached.
+    /// Sets how many deliveries of the latest write are retained as [`Step`]s, and clears the existing ones.
+    /// The default is 0. The oldest step is dropped when the limit is reached.
     pub fn keep_steps(&mut self, steps: u32) {
         self.steps_max = steps;
         self.steps.clear();
     }
 
-    /// Removes and returns the retained steps, oldest first.
+    /// Removes and returns the retained `Step`s, oldest first. Each describes one delivery of the latest
+    /// write.
     pub fn take_steps(&mut self) -> Vec<Step> {
         std::mem::take(&mut self.steps)
     }

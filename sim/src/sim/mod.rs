@@ -40,7 +40,7 @@ pub struct Totals {
     pub messages: u64,
     /// Number of payload frames sent. These are the frames that can carry state: rumors and deltas.
     pub payload_messages: u64,
-    /// Number of payload frames delivered, including duplicates.
+    /// Number of rumors and deltas delivered, including duplicates.
     pub payload_arrived: u64,
     /// Bytes sent, excluding transport overhead.
     pub bytes: u64,
@@ -50,7 +50,7 @@ pub struct Totals {
     pub duplicated: u64,
     /// Number of sends that a rate limiter deferred.
     pub throttled: u64,
-    /// Number of events handled, including actions.
+    /// Number of simulator events handled, such as timeouts, frame arrivals and actions.
     pub events: u64,
 }
 
@@ -65,20 +65,22 @@ pub struct NodeView<'a> {
     pub up: bool,
     /// Whether the process is paused.
     pub paused: bool,
-    /// Processing delay for all inputs.
+    /// Time for which each input is queued before the node handles it. Zero unless the node is slow.
     pub delay: Duration,
-    /// Number of inputs queued for the process.
+    /// Number of inputs that are queued because the node is paused or slow.
     pub waiting: u32,
     /// The current time as seen by the node's engine.
     pub clock: Instant,
     /// Offset of the machine's clock from the true time, in microseconds. The process ignores backward jumps,
     /// so its own clock may be further ahead.
     pub clock_ahead_us: i64,
-    /// The latest generation of the node.
+    /// The node's current or last generation, a counter that is incremented every time the node starts.
     pub generation: Generation,
-    /// The latest generation that started without the data of its predecessor.
+    /// The generation in which the node last started with an empty disk or from a backup. It has kept its
+    /// data across all restarts since then.
     pub data_since: Generation,
-    /// The store that the disk had to preserve, if the previous generation ended in a power failure.
+    /// If the node was restarted after a power failure, the store as of its last completed commit. The disk
+    /// must have preserved these writes.
     pub promised: Option<&'a Store>,
     /// The engine, if the node is running.
     pub engine: Option<&'a Engine<Store>>,
@@ -107,7 +109,8 @@ pub struct InFlight {
     pub sent_at: Instant,
     /// Simulated time of arrival. For a lost frame, this is when it would have arrived.
     pub arrives_at: Instant,
-    /// The drop reason, if the frame is lost. A lost frame stays listed until `arrives_at`.
+    /// The reason why the frame is lost, or `None` if it is not. `Sim::in_flight` lists a lost frame until
+    /// `arrives_at`.
     pub lost: Option<Fate>,
 }
 
@@ -137,17 +140,18 @@ pub struct Sim {
     queue: Queue,
     connections: Connections,
     hosts: Hosts,
-    /// The disk recovery function. `None` if the scenario has no power cuts.
+    /// The function that determines what a restarting node recovers from its disk. `None` if the scenario has
+    /// no power cuts.
     storage: Option<Storage>,
     /// The current gossip settings.
     tuning: Tuning,
     /// The initial member list for `Start::Known`.
     known: Members,
-    /// Member records shared between the engines' member lists.
+    /// A pool of member records. The engines share identical records through this pool to save memory.
     records: MemberMap,
     plans: flapping::Plans,
     tracer: Tracer,
-    /// The tracked writes, oldest first.
+    /// The recent writes whose propagation is being tracked, oldest first.
     watches: VecDeque<Watch>,
     watches_max: u32,
     /// Number of writes so far.
@@ -163,7 +167,7 @@ pub struct Sim {
     totals: Totals,
     sent: Box<[[Tally; CAUSES]; KINDS]>,
     payloads_in_flight: u32,
-    /// The first node that was detected in a timer loop, and the timer concerned.
+    /// The first node whose timer kept firing without making progress, and the kind of that timer.
     stuck: Option<(u32, Due)>,
 }
 
@@ -228,7 +232,7 @@ impl Sim {
         self.now
     }
 
-    /// Returns the first node that was detected in a timer loop, and the timer concerned.
+    /// Returns the first node whose timer kept firing without making progress, and the kind of that timer.
     pub(crate) fn stuck(&self) -> Option<(u32, Due)> {
         self.stuck
     }
@@ -348,8 +352,9 @@ impl Sim {
         (0..self.nodes()).map(|index| self.node(index))
     }
 
-    /// Returns the nodes that were modified in either simulation since one was cloned from the other. All
-    /// other nodes are shared, so a clone needs memory only for these.
+    /// Returns the nodes whose state has been modified in `self` or in `copy` since one simulation was cloned
+    /// from the other. The two simulations share all other nodes, so a clone needs memory only for the
+    /// returned ones.
     pub fn unshared<'a>(&'a self, copy: &'a Self) -> impl Iterator<Item = NodeView<'a>> {
         self.hosts.unshared(&copy.hosts).map(|index| self.node(index))
     }
@@ -381,7 +386,7 @@ impl Sim {
     }
 
     /// Removes and returns the retained trace records, oldest first. If records were dropped since the last
-    /// call, the first record contains their number.
+    /// call, the result starts with a `TraceEvent::Skipped` record that gives the number dropped.
     pub fn take_trace(&mut self) -> Vec<TraceRecord> {
         self.tracer.take()
     }
@@ -396,14 +401,15 @@ impl Sim {
         self.connections.paths.has_cuts()
     }
 
-    /// Returns the blocked directions as sorted pairs of sender and receiver, excluding those blocked only by
-    /// a partition. A path that is cut in both directions appears twice.
+    /// Returns the sorted pairs (sender, receiver) for which traffic was cut individually. Pairs that are
+    /// separated only by a partition are not included. A path that is cut in both directions appears twice.
     #[doc(alias = "blocked_paths")]
     pub fn cut_ways(&self) -> impl Iterator<Item = (u32, u32)> {
         self.connections.paths.cuts()
     }
 
-    /// Returns the latency overrides as the lower node index, the higher node index and the latency.
+    /// Returns the latency overrides set by `Act::DelayLink`, each as (lower node index, higher node index,
+    /// latency).
     pub fn delayed_links(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
         self.connections.paths.delayed()
     }
@@ -451,12 +457,13 @@ impl Sim {
         self.totals
     }
 
-    /// Returns the traffic sent with a given message kind and cause.
+    /// Returns the number and total size of the messages that all nodes have sent with the given kind and
+    /// cause.
     pub fn sent(&self, kind: MessageKind, cause: Cause) -> Tally {
         self.sent[kind as usize][cause as usize]
     }
 
-    /// Returns the traffic sent with a given message kind.
+    /// Returns the number and total size of the messages of the given kind that all nodes have sent.
     pub fn sent_of_kind(&self, kind: MessageKind) -> Tally {
         self.sent[kind as usize].iter().fold(Tally::default(), |sum, tally| Tally {
             messages: sum.messages + tally.messages,
@@ -464,7 +471,7 @@ impl Sim {
         })
     }
 
-    /// Returns `true` if a payload message is in flight or pending at any node.
+    /// Returns `true` if a rumor or delta is in flight, or is waiting to be sent at any node.
     #[doc(alias = "has_pending_payload")]
     pub fn owes_payload(&self) -> bool {
         self.payloads_in_flight > 0 || self.engines().any(|engine| engine.owes_payload())
