@@ -43,6 +43,7 @@ pub struct Journal {
     contacts: Vec<Address>,
     /// Simulated time at which the last periodic commit started.
     committed_at: Instant,
+    /// Simulated time at which the next periodic commit is due.
     next_at: Instant,
 }
 

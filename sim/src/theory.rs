@@ -34,11 +34,12 @@ pub fn rounds(mode: Mode, nodes: u32) -> Option<f64> {
     }
 }
 
-/// Returns the maximum number of hops between two nodes of the k-ary tree with cycles, or `None` if `arity`
-/// is less than 2.
+/// Returns the maximum number of hops between two nodes of the k-ary broadcast tree, where k is `arity`. The
+/// tree has cycles: its leaves link back to other nodes, so a broadcast can start anywhere. Returns `None` if
+/// `arity` is less than 2.
 ///
-/// The result is ceil(logk n), because the children of a range of consecutive positions form a range that is
-/// k times as long.
+/// The result is ceil(logk n). The children of a range of consecutive tree positions form a range that is k
+/// times as long, so each hop multiplies the number of nodes reached by k.
 pub fn tree_hops(nodes: u32, arity: u32) -> Option<u32> {
     if arity < 2 {
         return None;
@@ -73,7 +74,8 @@ mod tests {
         assert_eq!((tree_hops(1, 2), tree_hops(0, 2), tree_hops(9, 1)), (Some(0), Some(0), None));
     }
 
-    /// Checks the bound by a breadth-first search from every node of every tree.
+    /// Checks the hop limit that `tree_hops` returns against a breadth-first search from every node, for a
+    /// range of tree sizes and arities.
     #[test]
     fn tree_depth_never_exceeds_the_formula() {
         for arity in 2..6 {

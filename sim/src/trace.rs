@@ -6,7 +6,7 @@ use rumormill_core::{Instant, NodeId};
 use std::collections::VecDeque;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Default capacity of the ring buffer: about one second of records for 1,000 nodes.
+/// Default number of trace records that are retained. This is about one simulated second for 1,000 nodes.
 pub(crate) const KEPT_DEFAULT: u32 = 20_000;
 
 #[derive(Debug, Clone)]

@@ -27,8 +27,8 @@ enum Fault {
     Tune,
 }
 
-/// The kinds of fault, with their relative probabilities. The first four only stop and restart nodes, and
-/// scenarios with `plain` set use only those.
+/// The kinds of fault, each with its relative probability. The first four only stop and restart nodes, and
+/// are the only ones used if `Plan::plain` is set.
 const FAULTS: [(u64, Fault); 16] = [
     (26, Fault::Crash),
     (2, Fault::Restarts),
@@ -65,7 +65,8 @@ pub(super) fn faults(plan: &mut Plan, picker: &mut Picker) {
     }
 }
 
-/// Divides some clusters into two or three zones with a separate latency between them.
+/// With a small probability, adds an action that divides the cluster into two or three zones with a separate
+/// latency between them.
 pub(super) fn zones(plan: &mut Plan, picker: &mut Picker) {
     if plan.plain || !picker.chance(15) {
         return;
@@ -117,7 +118,8 @@ fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
             for (nth, node) in (0..most).enumerate() {
                 let at = at + ready * nth as u64;
                 plan.act(at, Act::Leave { node });
-                // The restart is rejected while the handoff is still in progress, so try twice.
+                // `Restart` is rejected while the leaving node is still handing off its data, so schedule two
+                // attempts.
                 for tries in 1..=2 {
                     plan.act(at + handoff * tries, Act::Restart { node, data: false, moved: false });
                 }
@@ -212,8 +214,8 @@ pub(super) fn end(plan: &mut Plan, picker: &mut Picker, at: Duration) {
         if plan.acts.iter().any(|timed| timed.act == Act::Pause { node }) {
             plan.act(at, Act::Resume { node });
         }
-        // Always restart node 0, so that at least one node runs at the end. A running node rejects the action
-        // without effect.
+        // Always restart node 0, so that at least one node runs at the end. Restarting a node that is already
+        // running has no effect.
         if node == 0 || picker.chance(70) {
             let restart = restart(plan, picker, node);
             plan.act(at, restart);
@@ -256,7 +258,8 @@ fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
 }
 
 fn restart(plan: &Plan, picker: &mut Picker, node: u32) -> Act {
-    // Node 0 is the seed and must keep its address, or nodes that have not joined yet could not find it.
+    // Never move node 0. It is the seed node, so nodes that have not joined yet must find it at its original
+    // address.
     Act::Restart { node, data: picker.chance(50), moved: picker.chance(10) && !plan.plain && node > 0 }
 }
 
@@ -275,7 +278,8 @@ fn moment(plan: &Plan, picker: &mut Picker) -> Duration {
     Duration::from_micros(picker.between(0, plan.troubled_until.as_micros()))
 }
 
-/// Chooses the duration of a fault, from too short to be detected to the whole fault period.
+/// Chooses the duration of a fault. It ranges from too short for nodes to detect, up to the whole part of the
+/// scenario in which faults occur.
 fn span(plan: &Plan, picker: &mut Picker) -> Duration {
     let longest = picker.pick(&[100_000, 2_000_000, plan.troubled_until.as_micros()]);
     Duration::from_micros(picker.between(1, longest))

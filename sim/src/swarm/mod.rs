@@ -48,7 +48,7 @@ pub fn scenario(seed: u64) -> Scenario {
     draw(seed, Picker::new("swarm", seed), false)
 }
 
-/// Generates a scenario that exercises the broadcast with various link limits, zones and paused nodes.
+/// Generates a scenario that tests the broadcast of writes with various link limits, zones and paused nodes.
 pub(crate) fn broadcast_scenario(seed: u64) -> Scenario {
     broadcast::scenario(seed, &mut Picker::new("broadcast", seed))
 }
@@ -123,13 +123,15 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
     }
 }
 
-/// Ends all faults and ensures that repair is enabled. Returns the time of the last action.
+/// Adds actions that end all faults and enable anti-entropy repair, so that the cluster can converge. Returns
+/// the time of the last action.
 fn quieten(plan: &mut Plan, picker: &mut Picker) -> Duration {
     let at = plan.troubled_until;
     faults::end(plan, picker, at);
     let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
     if tuned || !plan.tuning.strategy.repairs() {
-        // `tree` does not guarantee convergence after a loss, so switch to a strategy with repair.
+        // The `tree` strategy has no anti-entropy repair and may never converge after a lost message, so
+        // switch to `hybrid`.
         if !plan.tuning.strategy.repairs() {
             plan.tuning.strategy = Strategy::Hybrid;
         }

@@ -1,8 +1,9 @@
-//! Rolling restarts of nodes without disks, over slow links that stall, with stores of many batches.
+//! Generates rolling restarts of nodes without disks. The links are slow and sometimes stall, and each store
+//! is large enough that copying it takes many messages.
 //!
-//! An operator stops the next node as soon as the previous one reports `synced`. A scenario is a fixed list of
-//! actions, so this module plays the operator in a simulation and records what it did. The result replays and
-//! shrinks like any other scenario.
+//! An operator stops the next node as soon as the previous one reports `synced`. A scenario is a fixed list
+//! of actions, so this module acts as the operator in a simulation and records its actions. The result can be
+//! replayed and shrunk like any other scenario.
 
 use super::picker::Picker;
 use crate::checkers::Bounds;
@@ -13,10 +14,11 @@ use rumormill_core::engine::SyncState;
 use rumormill_core::store::Limits;
 use rumormill_core::{Duration, Instant, Strategy, Tuning};
 
-/// How often the operator polls a node.
+/// Interval at which the simulated operator polls the status of a restarting node.
 const POLL: Duration = Duration::from_millis(250);
 
-/// How many polls the operator waits before it abandons the restart: three minutes.
+/// Number of status polls after which the simulated operator abandons the rolling restart. This amounts to
+/// three minutes.
 const POLLS_MAX: u32 = 720;
 
 struct Operator {
@@ -42,7 +44,8 @@ impl Operator {
         })
     }
 
-    /// Restarts one node, and stalls its sync. Returns `None` if the node does not become synced.
+    /// Restarts one node without its data, and interrupts its first sync up to twice by a partition or by
+    /// pausing its peers. Returns `None` if the node does not become synced.
     fn restart(&mut self, node: u32, picker: &mut Picker) -> Option<()> {
         self.act(Act::Leave { node });
         self.wait_for(|sim| !sim.node(node).up)?;
@@ -99,7 +102,7 @@ pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
     operator.wait(Duration::from_secs(10));
     operator
         .act(Act::Network(Network { bandwidth_bytes_per_s: picker.pick(&[600, 2_000, 20_000]), ..network }));
-    // A node that never becomes synced ends the procedure, as it would for an operator.
+    // Abandon the rolling restart if a node never becomes synced, as an operator would.
     let _ = (0..nodes).try_for_each(|node| operator.restart(node, picker));
     operator.act(Act::Network(network));
     let quiet_from = operator.sim.now().since(Instant::ZERO);

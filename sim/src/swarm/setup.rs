@@ -43,7 +43,7 @@ pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tunin
 }
 
 /// Returns settings and a network without loss or late responses, so that any wrong member status is a bug.
-/// The member retention is often short.
+/// The settings often have a short `forget_us`, so that stopped members are removed during the scenario.
 pub(super) fn plain(picker: &mut Picker, tuning: Tuning) -> (Tuning, Network) {
     let longest = tuning.probe_us.as_micros().min(tuning.interval_us.as_micros()) / 12;
     let latency = Latency::Fixed(Duration::from_micros(picker.between(1, longest)));

@@ -13,7 +13,8 @@ pub(super) fn writes(plan: &mut Plan, picker: &mut Picker) {
     let mut value = 0;
     for _ in 0..bursts {
         let start = picker.between(0, plan.troubled_until.as_micros() - 1);
-        // A burst that lasts only one or two latencies produces concurrent writes.
+        // Choose the duration of this burst of writes, in microseconds. If it is close to the network latency
+        // or shorter, nodes write before they see each other's writes, which creates conflicts.
         let spread = picker.pick(&[1, 20_000, 500_000]);
         for _ in 0..picker.between(1, 8) {
             let at = Duration::from_micros(start + picker.between(0, spread)).min(plan.troubled_until);
@@ -24,8 +25,8 @@ pub(super) fn writes(plan: &mut Plan, picker: &mut Picker) {
     }
 }
 
-/// Adds writes to thousands of registers, more than fit in one repair batch. Many are overwritten by other
-/// nodes, and some are deleted.
+/// Adds writes to thousands of registers, more than anti-entropy repair can transfer in one message. Many are
+/// overwritten by other nodes, and some are deleted.
 pub(super) fn many_writes(plan: &mut Plan, picker: &mut Picker) {
     let keys = picker.between(500, 3_000);
     let writes = keys + picker.between(0, keys);

@@ -6,13 +6,14 @@ use crate::sim::Sim;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant, Strategy, Tuning};
 
-/// Period over which the writes are spread.
+/// Length of the burst. The nodes make their writes at even intervals over this period.
 const SPAN: Duration = Duration::from_secs(4);
 
-/// Interval at which deliveries are sampled.
+/// Interval at which each node's store is checked for newly delivered writes.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Returns the latency of each write to each other node, in ascending order.
+/// Simulates a burst of writes, and returns the time that each write took to reach each other node, in
+/// ascending order.
 fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let mut sim = Sim::new(Scenario { name: "burst".into(), nodes, tuning, ..Scenario::default() })
@@ -22,7 +23,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     sim.run_until(sim.now() + Duration::from_secs(30), u32::MAX);
     let start = sim.now();
     let mut written: Vec<(Key, Instant)> = Vec::new();
-    // For each node, the writes that have not been observed there yet.
+    // For each node, the indices in `written` of the writes that it has not received yet.
     let mut lacking: Vec<Vec<u32>> = vec![Vec::new(); nodes as usize];
     let mut took = Vec::new();
     while (written.len() < nodes as usize || lacking.iter().any(|lacks| !lacks.is_empty()))

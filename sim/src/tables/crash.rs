@@ -12,7 +12,8 @@ const NODES: u32 = 100;
 
 const RUNS: u64 = 30;
 
-/// Returns the detection times of all nodes in all runs, in ascending order.
+/// Applies the failure `act` in `RUNS` simulations. Returns the time that each node took to mark the failed
+/// member as down, in ascending order.
 fn times(act: Act) -> Vec<Duration> {
     let ms = Duration::from_millis;
     let latency = Latency::Uniform { min_us: ms(1), max_us: ms(3) };

@@ -8,16 +8,17 @@ use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::{Duration, NodeId, Status, Tuning};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Cluster size of every run.
+/// Number of nodes in each simulated cluster.
 const NODES: u32 = 50;
 
-/// Number of runs per row.
+/// Number of simulations per table row, each with a different random seed.
 const SEEDS: u64 = 3;
 
-/// Duration of the observation period, in which no member fails.
+/// Duration of the observation period, in which false positives are counted and no member crashes.
 const WATCHED: Duration = Duration::from_secs(120);
 
-/// Combined results of several runs. Each combination of member and incarnation is counted once per run.
+/// Failure detection times and false positives, combined over several simulations. Within one simulation,
+/// repeated suspicions of the same incarnation of a member count once.
 #[derive(Debug, Clone, Default)]
 pub struct Detection {
     /// For each run, the time from the crash until the first member suspected the crashed node.
@@ -30,30 +31,30 @@ pub struct Detection {
     pub suspicions: u64,
     /// Number of times a healthy member was marked as down by any node.
     pub deaths: u64,
-    /// Number of times an impaired member was suspected.
+    /// Number of times an impaired member (one that is paused, distant or partly unreachable) was suspected.
     pub doubted: u64,
-    /// Number of messages sent during the observation period.
+    /// Number of messages that all nodes sent while false positives were being counted.
     pub messages: u64,
 }
 
-/// How some members are impaired during the observation period. Impaired members are excluded from the false
-/// positives, but their suspicions of healthy members are included.
+/// How some members are impaired while false positives are counted. Suspecting an impaired member is not a
+/// false positive. If an impaired member suspects a healthy one, that is a false positive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Processes {
     /// No member is impaired.
     Steady,
     /// The first `count` members pause repeatedly and run for two seconds between pauses.
     Blocked {
-        /// Number of impaired members.
+        /// Number of members that pause repeatedly.
         count: u32,
         /// Duration of each pause.
         pause: Duration,
     },
     /// The first `count` members have a high latency to and from all other members.
     Far {
-        /// Number of impaired members.
+        /// Number of members that have a high latency.
         count: u32,
-        /// One-way latency.
+        /// One-way latency between a distant member and each healthy member.
         latency: Duration,
     },
     /// The first member can reach only the last member.

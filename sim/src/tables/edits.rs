@@ -9,9 +9,9 @@ use rumormill_core::{Duration, Strategy, Tuning};
 /// Results of one run.
 #[derive(Debug, Clone, Copy)]
 pub struct Settled {
-    /// Number of messages that the writes caused until the cluster was quiescent.
+    /// Number of messages that the concurrent writes caused, counted until 5 s after the cluster converged.
     pub messages: u64,
-    /// Time until the cluster had converged and no payload message was pending or in flight. `None` if it
+    /// Time until the cluster had converged and no rumor or delta was queued or in flight. `None` if it
     /// exceeded 300 s.
     pub took: Option<Duration>,
 }

@@ -8,19 +8,20 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 
-/// Results over all writes of a run.
+/// Delivery latency and message cost of all writes in one wide-area simulation.
 #[derive(Debug, Clone)]
 pub struct Far {
     /// Latency of each write to each other node, in ascending order.
     pub took: Vec<Duration>,
-    /// Payload messages per delivery.
+    /// Mean number of rumors and deltas sent for each delivery of a write to a node.
     pub payloads: f64,
-    /// Maximum number of payload messages that one write caused between the two groups of nodes.
+    /// Maximum number of rumors and deltas that one write caused between the first `part` nodes (an argument
+    /// of `run`) and the other nodes.
     pub crossed_most: usize,
 }
 
-/// Applies the topology `stand`, and then makes one write per second, rotating among five nodes. Cross
-/// traffic is counted between the first `part` nodes and the rest.
+/// Applies `stand`, an action that sets up zones or pairwise latencies, and then makes one write per second,
+/// rotating among five nodes. Also counts the messages between the first `part` nodes and the rest.
 pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Far {
     let mut sim = Sim::new(Scenario { name: "far".into(), nodes, tuning, ..Scenario::default() })
         .expect("a valid scenario");

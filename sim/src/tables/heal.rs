@@ -10,13 +10,15 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, NodeId, Status, Tuning};
 use std::collections::BTreeSet;
 
-/// Number of runs per cluster size.
+/// Number of simulations per cluster size, each with a different random seed.
 const SEEDS: u64 = 1_000;
 
-/// A partition lasts between half the maximum suspicion timeout and the full timeout plus this margin.
+/// Maximum time by which a simulated partition outlasts the longest suspicion timeout. The shortest partition
+/// lasts half of that timeout.
 const BEYOND: Duration = Duration::from_secs(15);
 
-/// Runs one seed. Returns `true` if a node marked a member on its own side of the partition as down.
+/// Simulates a partition that heals. Returns `true` if a node marked a member on its own side of the
+/// partition as down.
 fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let network = Network { loss_ppm: rng.below(10_001) as u32, ..Network::default() };

@@ -5,14 +5,15 @@ use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning};
 
-/// Results of one run, per node and second.
+/// The mean traffic of one node in an idle cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Idle {
-    /// Bytes sent.
+    /// Bytes sent per node and second.
     pub bytes: f64,
-    /// Messages sent.
+    /// Messages sent per node and second.
     pub messages: f64,
-    /// The part of `bytes` that is spent on handshakes for new links to random peers.
+    /// Bytes per node and second that are spent on handshakes for new links to random peers. They are
+    /// included in `bytes`.
     pub greeting_bytes: f64,
 }
 

@@ -34,9 +34,10 @@ pub type Row = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 pub struct Table {
     /// One-word name that selects the table on the command line.
     pub name: &'static str,
-    /// Section heading.
+    /// Heading of the table's section in the generated document.
     pub title: &'static str,
-    /// Markdown paragraphs that describe the method and any external figures.
+    /// Markdown paragraphs that describe how the table is measured, and quote any figures from other systems
+    /// for comparison.
     pub about: &'static str,
     /// Column headings.
     pub columns: &'static [&'static str],
@@ -97,7 +98,8 @@ fn line<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
     writeln!(page, "| {} |", cells.join(" | ")).expect("writing to a String cannot fail");
 }
 
-/// Returns the total traffic of the message kinds that writes cause.
+/// Returns the number and size of all messages sent so far whose kind is in `CAUSED`, the kinds that writes
+/// add to an idle cluster's traffic.
 fn caused(sim: &Sim) -> Tally {
     CAUSED.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| Tally {
         messages: sum.messages + tally.messages,

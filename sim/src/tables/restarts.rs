@@ -5,7 +5,7 @@ use crate::scenario::{Act, Scenario, Start};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind};
 
-/// The membership changes during the run.
+/// The kind of membership change that takes place while writes are being measured.
 #[derive(Debug, Clone, Copy)]
 enum Trouble {
     /// All nodes join through one seed simultaneously.
@@ -18,16 +18,17 @@ enum Trouble {
     Crash,
 }
 
-/// Results of one run.
+/// Membership traffic and write delivery statistics of one simulation.
 #[derive(Debug, Clone, Copy, Default)]
 struct Cost {
     /// Number of membership messages. `record_bytes` is their total size.
     records: u64,
     record_bytes: u64,
-    /// Number of deliveries to nodes that keep running. `repaired` counts those made by anti-entropy repair.
+    /// Number of times a write was delivered to a node that never stops. `repaired` counts how many of these
+    /// deliveries were made by anti-entropy repair.
     delivered: u64,
     repaired: u64,
-    /// Highest delivery latency.
+    /// Longest time that a write took to reach a node.
     longest: Duration,
 }
 

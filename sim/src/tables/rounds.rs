@@ -5,7 +5,7 @@ use crate::spread::{self, SpreadConfig};
 use crate::theory;
 use rumormill_core::{Mode, Strategy};
 
-/// Pairs of cluster size and number of seeds.
+/// The cluster sizes to measure, each with the number of simulations to run at that size.
 const SIZES: [(u32, u32); 4] = [(10, 40), (100, 20), (1_000, 4), (10_000, 1)];
 
 pub(super) fn table() -> Table {

@@ -6,12 +6,12 @@ use crate::sim::Sim;
 use crate::steady::settle;
 use rumormill_core::{Duration, Strategy, Tuning};
 
-/// Results of one run.
+/// The time and traffic that one simulated cluster needed to converge after a partition.
 #[derive(Debug, Clone, Copy)]
 pub struct Healed {
     /// Time from healing the partition until convergence. `None` if it exceeded a minute.
     pub took: Option<Duration>,
-    /// Bytes that the writes caused during that time.
+    /// Bytes sent to replicate the writes of both sides, between healing the partition and convergence.
     pub bytes: u64,
 }
 

@@ -10,7 +10,8 @@ use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, NodeId, Tuning};
 use std::collections::BTreeSet;
 
-/// Runs one seed and returns the members that were wrongly suspected or marked as down.
+/// Simulates a cluster with some CPU-starved nodes, and returns the running members that were wrongly
+/// suspected or marked as down.
 fn watch(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
     let mut rng = Rng::new(seed);
     let ms = Duration::from_millis;

@@ -29,8 +29,8 @@ fn trace_hashes_are_the_same_on_every_target() {
         let hash = trace_hash_of(&scenario.name).expect("a named scenario");
         writeln!(found, "{} {hash:016x}", scenario.name).expect("writing to memory does not fail");
     }
-    // Also pin the first ten seconds of generated scenarios, so that a seed identifies the same run on every
-    // target.
+    // Also compare the trace hashes of the first ten seconds of some generated scenarios, so that a random
+    // seed identifies the same simulation on every target.
     for seed in 0..10 {
         let mut sim = start(rumormill_sim::swarm::scenario(seed));
         run_for(&mut sim, 10_000);
@@ -63,7 +63,8 @@ fn interactive_run_replays_from_its_recording() {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     for seed in 1..6 {
         let mut by_hand = start(Scenario { seed, nodes: 12, tuning, ..Scenario::default() });
-        // Stop between two events of the same instant, where the order of an action relative to them matters.
+        // Stop after a fixed number of events, which can be between two events of the same instant. The
+        // replay then matches only if it orders the following actions and those events in the same way.
         by_hand.run_until(by_hand.now() + tuning.interval_us, 137);
         set(&mut by_hand, 4, "color", "red");
         apply(&mut by_hand, Act::Crash { node: 0 });
@@ -104,7 +105,7 @@ fn latencies_do_not_depend_on_the_loss_rate() {
     assert_eq!(first_arrival(0), first_arrival(1));
 }
 
-/// The clone is taken in the middle of a run, with messages in flight and faults active.
+/// Clones a simulation halfway through its scenario, with messages in flight and faults active.
 #[test]
 fn clone_continues_independently_with_the_same_trace() {
     for mut scenario in named().into_iter().chain((0..4).map(rumormill_sim::swarm::scenario)) {
@@ -114,7 +115,8 @@ fn clone_continues_independently_with_the_same_trace() {
         run_for(&mut sim, scenario.until_us.as_micros() / 2_000);
         let mut copy = sim.clone();
         assert_eq!(copy.trace_hash(), sim.trace_hash(), "{}", scenario.name);
-        // Let the original diverge. This must not affect the state that it shares with the clone.
+        // Make an extra write in the original simulation. This must not affect the state that it shares with
+        // the clone.
         set(&mut sim, 0, "only-here", 1);
         run_for(&mut sim, 1_000);
         copy.run_to_end();

@@ -1,4 +1,5 @@
-//! The rolling restarts of the swarm, and the checker of the first sync.
+//! Tests for the first sync, in which a starting node copies a peer's store. They cover generated rolling
+//! restarts and slow links.
 
 use crate::support::{apply, run_for, set, start};
 use rumormill_core::engine::SyncState;
@@ -52,7 +53,8 @@ fn sync_over_a_slow_link_does_not_send_batches_repeatedly() {
         set(&mut sim, 1, &format!("k{key}"), "x".repeat(VALUE_BYTES as usize));
     }
     run_for(&mut sim, 10_000);
-    // A batch takes three seconds, which is longer than a round.
+    // At this bandwidth, one batch of the sync takes three seconds to transfer, which is longer than a gossip
+    // round.
     apply(&mut sim, Act::Network(Network { bandwidth_bytes_per_s: 20_000, ..Network::default() }));
     apply(&mut sim, Act::Crash { node: 0 });
     apply(&mut sim, Act::Restart { node: 0, data: false, moved: false });

@@ -142,7 +142,8 @@ fn pending_probes_and_suspicion_deadlines_are_reported() {
     let asker = awaits(&sim).expect("the node was probed");
     let awaited =
         engine(&sim, asker).pending_probes().find(|it| *it.id == gone).expect("the probe is pending");
-    // The engine's times are on its own clock.
+    // An engine reports times on its node's local clock, so compare them with that clock instead of the
+    // simulated time.
     let clock = |sim: &Sim| sim.node(asker).clock;
     assert!(awaited.since <= clock(&sim) && awaited.since < awaited.suspected_at);
     within(&mut sim, 20_000, "suspected", |sim| engine(sim, asker).suspicions().next().is_some());

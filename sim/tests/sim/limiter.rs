@@ -22,7 +22,7 @@ fn limited(limiter: LimiterConfig, strategy: Strategy, nodes: u32) -> Sim {
     sim
 }
 
-/// Makes far more writes than the rate limit allows messages: a fifth of the nodes write every 20 ms.
+/// Makes a fifth of the nodes write every 20 ms. This needs far more messages than the rate limit allows.
 fn write_a_lot(sim: &mut Sim) {
     for turn in 0..100 {
         for node in (0..sim.nodes()).filter(|node| (node + turn) % 5 == 0) {
@@ -40,8 +40,8 @@ fn bucket_limit_is_enforced_and_deferred_writes_arrive() {
         let mut sim = limited(limiter, strategy, 20);
         run_for(&mut sim, 1_000);
         write_a_lot(&mut sim);
-        // `tree` has no repair, so some nodes never see writes that were superseded in transit, and their
-        // hashes differ.
+        // The `tree` strategy has no anti-entropy repair, so some nodes never see writes that were superseded
+        // in transit. Their store hashes then differ, so compare only the readable values for that strategy.
         within(&mut sim, 60_000, "in agreement", |sim| {
             read_the_same(sim) && (sim.is_converged() || !strategy.repairs())
         });
@@ -64,7 +64,8 @@ fn window_limit_is_enforced_and_deferred_writes_arrive() {
     assert!(sim.totals().throttled > 0);
 }
 
-/// A flood of rumors exhausts the tokens for eager sends. Repair still proceeds on the reserved tokens.
+/// A flood of writes exhausts the rate-limiter tokens that are available for forwarding rumors. Anti-entropy
+/// repair must still proceed, using the tokens reserved for it.
 #[test]
 fn eager_sends_do_not_starve_repair() {
     let limiter = LimiterConfig::Bucket { capacity: 10, refill_per_s: 4, reserve: 6 };
@@ -95,7 +96,7 @@ fn zero_limit_sends_nothing_and_marks_no_member_down() {
     }
 }
 
-/// Tests the checker that the other tests rely on.
+/// Tests the rate-limit checker `Limit` itself, because the other tests in this file rely on it.
 #[test]
 fn checker_detects_one_message_over_the_limit() {
     let sent = |millis, cause| TraceRecord {

@@ -3,7 +3,7 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, MessageKind, NodeId, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
 
-/// The two nodes are each other's children in the tree, so they dial each other simultaneously.
+/// In a broadcast tree of two nodes, each node is the other's child, so they dial each other simultaneously.
 #[test]
 fn simultaneous_dials_leave_one_link_and_lose_no_frames() {
     let latency = Latency::Fixed(ms(20));
@@ -86,7 +86,8 @@ fn link_count_stays_within_the_limit() {
 /// dissemination strategy stay open.
 #[test]
 fn idle_cluster_keeps_only_the_links_of_its_strategy() {
-    // The tree has 28 edges for 15 nodes. With `hybrid`, each of the 200 nodes keeps 19 finger links.
+    // `made` is the number of links that the strategy needs. The broadcast tree has 28 edges for 15 nodes.
+    // With `hybrid`, each of the 200 nodes keeps links to 19 peers at fixed offsets on the member ring.
     for (strategy, nodes, made) in [(Strategy::Tree, 15, 28), (Strategy::Hybrid, 200, 19 * 200)] {
         let tuning = Tuning { fanout: 0, strategy, ..Tuning::default() };
         let mut sim = start(Scenario { nodes, tuning, ..Scenario::default() });
@@ -99,7 +100,8 @@ fn idle_cluster_keeps_only_the_links_of_its_strategy() {
     }
 }
 
-/// Each join shifts the positions in the tree. A node must not dial every member that is briefly its child.
+/// Each join shifts the positions of the members in the broadcast tree. A node must not dial every member
+/// that is briefly its child.
 #[test]
 fn simultaneous_joins_do_not_create_a_full_mesh() {
     for nodes in [100, 300] {

@@ -81,8 +81,8 @@ fn writes_are_announced_only_while_rumors_are_lost() {
     assert_eq!((sim.informed(), announced(&sim)), (50, before));
 }
 
-/// Gossip rounds and duplicated frames can request a repair batch that is already in flight. That must not
-/// duplicate all later batches.
+/// A gossip round or a duplicated frame can request a batch of writes that anti-entropy repair has already
+/// sent. Sending that one batch twice must not cause all later batches to be sent twice too.
 #[test]
 fn long_repair_sends_most_batches_once() {
     const PAGES: u64 = 100;

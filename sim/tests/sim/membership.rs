@@ -20,7 +20,8 @@ fn member_lists_converge_after_a_join_storm() {
     }
 }
 
-/// An incomplete member list would have to wait for anti-entropy, which takes several rounds.
+/// Nodes join in groups of 50. The time limit is short enough that the test fails if a node misses a join and
+/// has to learn of it through anti-entropy, which takes several rounds.
 #[test]
 fn member_lists_converge_quickly_after_joins_in_waves() {
     let (nodes, wave) = (300, 50);
@@ -124,8 +125,8 @@ fn graceful_leave_is_marked_left_not_down() {
     within(&mut sim, 2_000, "in agreement on the members", members_agree);
 }
 
-/// The peers that the node is connected to crash. It writes and leaves before it can detect that. It must
-/// still find a handoff target, and be marked as left instead of down.
+/// All peers that a node is connected to crash, and the node writes and leaves before it can detect the
+/// crashes. It must still hand off its write to another member, and be marked as left instead of down.
 #[test]
 fn leaving_node_hands_off_to_other_members_when_its_peers_crash() {
     for seed in 1..=5 {

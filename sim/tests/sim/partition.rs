@@ -48,8 +48,8 @@ fn nodes_converge_within_two_intervals_after_a_partition_heals() {
     }
 }
 
-/// A partitioned node marks a member as alive again when it receives that member's handshake, which contains
-/// no services.
+/// After a partition, a node marks a member as alive again when it receives that member's handshake. A
+/// handshake lists no services, and the node must not conclude that the member has withdrawn them.
 #[test]
 fn healing_a_partition_withdraws_no_service() {
     for seed in 1..=20 {
@@ -73,7 +73,8 @@ fn healing_a_partition_withdraws_no_service() {
     }
 }
 
-/// With these seeds, one node misses a refutation that all other nodes receive or do not need.
+/// With these random seeds, one node misses the message in which a member refutes its suspicion after the
+/// partition. All other nodes either receive that message or do not need it.
 #[test]
 fn node_that_misses_a_refutation_still_converges() {
     for seed in [1, 2] {
@@ -162,7 +163,7 @@ fn dial_rate_stays_bounded_during_a_long_partition() {
     within(&mut sim, 25_000, "marked down across the partition", |sim| {
         (1..20).all(|node| status_at(sim, 0, node + 20) == Some(Status::Down))
     });
-    // Nodes try to reconnect to each down member for ten minutes.
+    // Skip the first ten minutes, during which nodes try to reconnect to each down member.
     run_for(&mut sim, 600_000);
     let dials = |sim: &Sim| engines(sim).map(|engine| engine.stats().dials).sum::<u64>();
     let before = dials(&sim);

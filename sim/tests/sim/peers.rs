@@ -144,7 +144,8 @@ fn node_stays_alive_and_receives_new_writes_during_a_large_repair() {
     assert_eq!(status_at(&sim, 0, 2), Some(Status::Alive));
 }
 
-/// quickwit #6653: the size of chitchat's digest with more than 500 nodes.
+/// The anti-entropy digest stays small with more than 500 nodes. Its size was a problem for chitchat
+/// (quickwit #6653).
 #[test]
 fn digest_stays_small_with_over_500_writers() {
     const NODES: u32 = 520;
@@ -163,7 +164,7 @@ fn digest_stays_small_with_over_500_writers() {
     assert!(mean < 16_384, "{mean} bytes for {NODES} writers");
 }
 
-/// Earlier generations of a node do not affect its current one (chitchat #161 and #23).
+/// Repeated restarts of a node leave no state behind that increases idle traffic (chitchat #161 and #23).
 #[test]
 fn old_incarnations_do_not_increase_idle_traffic() {
     let tuning = Tuning { forget_us: Duration::from_secs(20), ..Tuning::default() };
@@ -302,8 +303,8 @@ fn dissemination_terminates_on_high_latency_links() {
     }
 }
 
-/// hashicorp/consul #5928: each member finds the only relay that can reach the node and keeps using it for
-/// indirect probes, so the suspicions stop.
+/// A node is reachable through only one peer. Each member finds that peer and keeps using it as the relay for
+/// indirect probes, so the node is no longer suspected (hashicorp/consul #5928).
 #[test]
 fn suspicions_stop_for_a_node_reachable_through_one_peer() {
     for seed in 1..=3 {

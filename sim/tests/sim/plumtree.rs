@@ -203,7 +203,8 @@ fn fifty_nodes_converge_despite_loss_and_crashes() {
     }
 }
 
-/// A shortage of tokens delays pushes, announcements and grafts, but drops none of them.
+/// A shortage of rate-limiter tokens delays Plumtree's rumors, announcements and grafts, but drops none of
+/// them.
 #[test]
 fn tight_rate_limit_delays_writes_but_loses_none() {
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };

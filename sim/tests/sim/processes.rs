@@ -92,8 +92,8 @@ fn paused_node_applies_backpressure() {
         run_for(&mut sim, 5);
     }
     let sent = engine(&sim, 0).stats().sent_total().bytes;
-    // The receive buffer holds 128 KiB, and at most 64 further frames of up to three rumors each are in
-    // flight.
+    // Backpressure limits the bytes sent to the paused node: its receive buffer takes 128 KiB, and at most 64
+    // further frames of up to three 2 kB writes each can be in flight.
     assert!(sent < 600_000, "{sent} bytes of four million were handed to the link");
     apply(&mut sim, Act::Resume { node: 1 });
     within(&mut sim, 5_000, "converged", Sim::is_converged);

@@ -52,8 +52,8 @@ fn tree_hops_and_messages_stay_within_theoretical_bounds() {
     }
 }
 
-/// The mean number of rounds is close to log2 n + ln n. The theorem leaves an additive constant open, and the
-/// tolerance of two rounds is empirical.
+/// The mean number of rounds that push gossip needs to reach n nodes is close to log2 n + ln n. This formula
+/// (Pittel 1987) holds only up to an additive constant, so the tolerance of two rounds is empirical.
 #[test]
 fn random_push_rounds_match_theory() {
     for (nodes, seeds) in [(10, 40), (100, 20), (1_000, 2)] {

@@ -25,38 +25,40 @@ const REGRESSIONS: [&str; 36] = [
     // A node wrote to a key whose tombstone it had purged. Another node, which still had the tombstone,
     // assumed that the new write also covered the delete.
     include_str!("regressions/kept-after-a-delete-was-forgotten.json"),
-    // A node wrote to a key whose tombstone it had purged, without having seen all writes that the garbage
-    // collection covered.
+    // A node wrote to a key whose tombstone it had purged. Its tombstone garbage collection had also covered
+    // writes that the node had not seen yet.
     include_str!("regressions/floor-beyond-what-was-seen.json"),
     // All nodes on both sides of a partition restarted, and knew each other only through their seed lists.
     include_str!("regressions/both-sides-restarted.json"),
     include_str!("regressions/both-sides-restarted-empty.json"),
-    // The services of a node's second generation had the same version as those of its first, so different
-    // member lists had the same hash.
+    // A node's service list had the same version number after a restart as before it, so member lists with
+    // different services had the same hash.
     include_str!("regressions/services-of-a-second-life.json"),
-    // A record of an earlier generation contained newer services. Its down status was applied to the running
-    // member, which was then removed.
+    // A member record from before the member's restart had a newer service list than the current record.
+    // Merging the two marked the running member as down, and it was then removed.
     include_str!("regressions/forgotten-while-alive.json"),
-    // The peers that a leaving node had notified crashed. It rejected connections from the others, which
-    // marked it as down.
+    // A leaving node notified some peers, which then crashed. The node rejected connections from the
+    // remaining members, so they marked it as down instead of left.
     include_str!("regressions/down-while-leaving.json"),
     // A settings change overtook an earlier one that was still queued for a slow process.
     include_str!("regressions/tuned-while-slow.json"),
-    // The checker applied a new rate limit to a slow process that had not received it yet.
+    // The rate-limit checker applied a new limit to a slow process that had not received the new settings
+    // yet.
     include_str!("regressions/limited-while-slow.json"),
-    // After a settings change, the checker applied the rate limit to a leaving node, which is exempt.
+    // After a settings change, the rate-limit checker applied the limit to a leaving node, which is exempt.
     include_str!("regressions/tuned-while-leaving.json"),
     // A restarted node knew only the addresses of stopped nodes, and the running nodes had removed it. It
     // cannot rejoin without an operator.
     include_str!("regressions/came-back-to-strangers.json"),
-    // The run ended while nodes were still exchanging refutations, which the checker counted as idle traffic.
+    // The scenario ended while nodes were still refuting suspicions after a partition. The check for excess
+    // idle traffic wrongly counted those messages.
     include_str!("regressions/stopped-soon-after-a-partition.json"),
     // A node at its link limit repeatedly discarded its failed probes of a crashed member.
     include_str!("regressions/dead-while-links-are-full.json"),
-    // The seed of two joining nodes was slow and left before it read their handshakes, so they cannot
-    // discover each other.
+    // A seed node was slow and left before it read the handshakes of two joining nodes, so those two nodes
+    // could not discover each other.
     include_str!("regressions/left-before-it-met-anyone.json"),
-    // The seed of two joining nodes read their handshakes only after they had marked it as down and closed
+    // A seed node read the handshakes of two joining nodes only after they had marked it as down and closed
     // their links.
     include_str!("regressions/read-greetings-after-it-was-given-up.json"),
     // A node whose clock jumped did not detect that its own timers were late, and waited a day for the next
@@ -65,23 +67,25 @@ const REGRESSIONS: [&str; 36] = [
     // A node lost its data in a generation that started and ended between two checks, and the checker still
     // expected that data.
     include_str!("regressions/emptied-between-two-looks.json"),
-    // A node knew of a purged tombstone only through a write that omitted it. The checker assumed that the
-    // node's own write superseded the deleted value.
+    // Node A purged a tombstone and wrote to the same key. Node B saw that write but not the tombstone, and
+    // also wrote to the key. The checker wrongly assumed that B's write superseded the deleted value.
     include_str!("regressions/known-through-one-who-forgot.json"),
-    // A node that was restored from a backup knew of a counter's purged tombstone only through a write that
-    // omitted it.
+    // A node that was restored from a backup had not seen the delete of a counter. It had seen only a later
+    // write, whose writer had already purged the tombstone.
     include_str!("regressions/deleted-by-one-who-forgot.json"),
     // A node mistook an incoming sync request for the response to its own, and reported that it was ready
     // with an empty store.
     include_str!("regressions/ready-before-the-answer.json"),
-    // `tree` has no repair. A superseded value can become readable again after a later value expires, on a
-    // node that missed the write that replaced it.
+    // A superseded value became readable again when a later value expired, on a node that had missed the
+    // write that replaced it. This can happen with the `tree` strategy, which has no anti-entropy repair.
     include_str!("regressions/replaced-by-what-had-ended.json"),
     // The simulated disk did not store peer addresses, unlike a real one.
     include_str!("regressions/came-back-with-contacts-only.json"),
-    // A node that had not met any peer yet overwrote its saved contacts with an empty list.
+    // A restarted node that had not met any peer yet overwrote the peer addresses on its disk with an empty
+    // list.
     include_str!("regressions/restarted-twice-before-it-met-anyone.json"),
-    // With random gossip, a node was notified twice of a suspicion and did not reply with its refutation.
+    // With random gossip, a node was notified twice that it was suspected, and did not reply with its
+    // refutation.
     include_str!("regressions/denied-without-telling-the-accuser.json"),
     // A query about a purged member bypassed the rate limiter.
     include_str!("regressions/redial-query-exceeded-rate-limit.json"),
@@ -159,7 +163,8 @@ fn checkers_do_not_affect_the_run() {
         let checked = check(&scenario).expect("the scenario is valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         assert!(checked.settled && checked.writes > 0, "seed {seed}: {checked:?}");
-        // In a checked run, a rejected action does not count as an event.
+        // `check` does not count a rejected action as an event, whereas a plain simulation does. Add the
+        // rejected actions before comparing the counts.
         let refused = sim.acts_refused().len() as u64;
         assert_eq!(checked.events + refused, sim.totals().events, "seed {seed}");
         assert_eq!(checked.messages, sim.totals().messages, "seed {seed}");

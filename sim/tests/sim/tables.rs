@@ -13,8 +13,9 @@ fn concurrent_edits_settle_with_messages_linear_in_nodes_and_edits() {
                 assert!(settled.took.is_some(), "{strategy}, {nodes} nodes, {count} edits: {settled:?}");
                 settled.messages as f64 / f64::from(nodes * count)
             };
-            // `hybrid` sends each write to each node once. Before its tree has formed, Plumtree
-            // floods about six neighbours and sends announcements and prunes as well.
+            // Limit on the messages per node and write. `hybrid` sends each write to each node once. Plumtree
+            // has not built its tree yet, so each node forwards the write to about six neighbours and also
+            // sends announcements and prunes.
             let bound = if strategy == Strategy::Hybrid { 1.1 } else { 10.0 };
             for (nodes, count) in [(16, 1), (16, 16), (32, 8), (32, 32)] {
                 let cost = per_node_and_edit(nodes, count);
@@ -30,7 +31,8 @@ fn healed_partition_converges_within_two_intervals_with_little_traffic() {
         for writes in [200, 2_000] {
             let healed = split::run(30, writes, Duration::from_secs(5), strategy, 1);
             assert!(healed.took.is_some_and(|took| took <= Duration::from_secs(2)), "{strategy}: {healed:?}");
-            // Divide by the writes of both sides and by the 15 nodes that are missing each write.
+            // Compute the bytes per delivery. Each of the two sides made `writes` writes, and each write must
+            // reach the 15 nodes of the other side.
             let each = healed.bytes / u64::from(writes * 2 * 15);
             assert!(each < 120, "{strategy}, {writes} writes: {each} bytes per write and node");
         }
@@ -66,7 +68,7 @@ fn impaired_members_cause_little_traffic_and_no_false_deaths() {
             calm.messages
         );
         assert_eq!(found.deaths, 0, "{troubled:?}");
-        // The count covers two minutes.
+        // `doubted` counts the suspicions of impaired members over two simulated minutes.
         assert!(found.doubted <= 20, "{troubled:?}: suspected {} times", found.doubted);
     }
 }
@@ -82,8 +84,8 @@ fn every_write_reaches_every_node() {
     }
 }
 
-/// A node sends to 13 peers and has 128 tokens per second, so each of the two hops is delayed by at most 0.1
-/// s.
+/// A node forwards each write to 13 peers, and its rate limiter allows 128 messages per second. Throttling
+/// therefore adds at most about 100 ms to each of the two hops that a write takes.
 #[test]
 fn throttled_writes_do_not_wait_for_repair() {
     let arrival = arrival::run(50, 3_000, Strategy::Hybrid, 0, 1);
