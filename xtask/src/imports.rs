@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 const PREFIX: &[u8] = b"__wbg_";
 const HASH_DIGITS: usize = 16;
 
-/// Rewrites the module and its script in `folder`.
+/// Shortens the import names in the WebAssembly module in `folder`, and in the script that loads it.
 pub(crate) fn shorten(folder: &Path) -> Result<()> {
     let mut hashes = Hashes::default();
     for path in files(folder)? {

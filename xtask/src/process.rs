@@ -22,8 +22,8 @@ const TAIL_LINES_MAX: usize = 60;
 /// Number of lines before an error that are repeated in the summary. They contain a failed test's output and
 /// panic message.
 const EXCERPT_BEFORE: usize = 30;
-/// Number of lines of the error itself that are repeated. They contain cargo's `Caused by` with the program
-/// and its signal.
+/// Number of lines from the start of an error that are repeated in the summary. If a test program was
+/// killed, they name the program and the signal.
 const EXCERPT_AFTER: usize = 5;
 
 /// Runs a command and shows its output only as progress. If it fails, the error contains its last lines.

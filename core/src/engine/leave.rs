@@ -76,7 +76,7 @@ pub(super) struct Handoff {
     limit: Instant,
     /// When the handoff ends unless there is further progress.
     until: Instant,
-    /// When the requests are repeated.
+    /// When the handoff requests are sent to the targets again.
     retry_at: Instant,
     /// The current targets: members that were asked and have neither finished nor failed.
     targets: Set<NodeId>,

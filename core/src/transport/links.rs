@@ -303,8 +303,8 @@ impl Links {
         is_first
     }
 
-    /// Records a message on this link. Returns `true` if it is the first message since a link broke, and this
-    /// link was established after that break.
+    /// Records a message on the link `id`. Returns `true` if it is the first message since any link of this
+    /// node broke, and `id` was established after the break.
     pub(crate) fn is_first_message_since_break(&mut self, id: LinkId) -> bool {
         let number = self.table.get(&id).map_or(0, |link| link.number);
         self.broken_at.take().is_some_and(|broken_at| number > broken_at)

@@ -2,7 +2,7 @@
 //! checkers cannot see a broken broadcast, because anti-entropy hides it.
 //!
 //! The check applies to the hybrid strategy on a lossless network, as long as the only actions are writes,
-//! zones and pauses. It follows a write if no other write is in transit, the member lists have been stable for
+//! zones and pauses. It tracks a write if no other write is in transit, the member lists have been stable for
 //! a few rounds, and all responsive nodes have noticed the paused ones.
 //!
 //! [`Property`] is released and cannot gain a variant, so violations are reported as
@@ -15,13 +15,13 @@ use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, State, Status, Strategy};
 use std::collections::BTreeMap;
 
-/// Upper bound on the latencies between two rumors of one broadcast. It allows for a dial and a handshake.
+/// Maximum time for one hop of a broadcast, as a multiple of the latency. It allows for a dial and a handshake.
 const LATENCIES_PER_HOP: u64 = 8;
 
 /// Number of rounds after a membership change within which the nodes have dialled their new neighbours.
 const SETTLING_ROUNDS: u64 = 4;
 
-/// Additional time for that, because a link can be evicted only after it has been idle for a second.
+/// Additional time for dialling new neighbours. A link can be evicted only after a second without use.
 const EVICTING: Duration = Duration::from_secs(2);
 
 pub(super) struct Broadcast {
@@ -37,7 +37,7 @@ pub(super) struct Broadcast {
     disturbed_at: Instant,
     /// When a write was last made or received as a rumor.
     active_at: Instant,
-    /// The hop count of each node that the followed write has reached. Empty if no write is followed.
+    /// The hop count of each node that the write under observation has reached. Empty if there is none.
     hops: BTreeMap<NodeId, u32>,
 }
 
@@ -85,7 +85,7 @@ impl Broadcast {
     }
 }
 
-/// Returns `true` if the responsive nodes have equal member lists, in which exactly they are alive.
+/// Returns `true` if the responsive nodes have equal member lists, in which they and no others are alive.
 fn agree_on_members(sim: &Sim) -> bool {
     let mut lists = sim.iter().filter(|node| !node.paused).map(|node| Some(node.engine?.members()));
     let Some(Some(first)) = lists.next() else { return false };
