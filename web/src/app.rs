@@ -24,8 +24,8 @@ const THEME_KEY: &str = "rumormill.theme";
 pub struct App {
     /// The current route.
     route: Route,
-    /// The most recent URL query of each section, in the order of [`Section::ALL`]; `None` until the section
-    /// is visited.
+    /// The most recent URL query of each dashboard section, in the order of [`Section::ALL`]; `None` until
+    /// the section is visited.
     visited: [Option<AttrValue>; 4],
     /// The file to open in the Replay section. The user dropped it on the page, or another section created
     /// it.
@@ -55,11 +55,12 @@ pub enum Msg {
     SystemDark(bool),
     /// The theme toggle was pressed.
     NextTheme,
-    /// A section changed its URL query. If the flag is `true`, the change adds a browser history entry.
+    /// A dashboard section changed its URL query. If the `bool` is `true`, the change adds a browser history
+    /// entry.
     Query(Section, AttrValue, bool),
     /// A section passes a cluster or a simulation run to the Lab (the simulator) to open.
     ToLab(LabInput),
-    /// A section created a recording to play.
+    /// A dashboard section created a recording, which the Replay section is to play.
     Play(File),
     /// A file was dragged or dropped.
     Dragged(Dragged),
@@ -169,13 +170,14 @@ impl Component for App {
 }
 
 impl App {
-    /// Returns the last route of `section`.
+    /// Returns the route at which the user last left the dashboard section `section`.
     fn last(&self, section: Section) -> Route {
         let query = self.visited[section as usize].as_deref().filter(|_| keeps_query(section));
         Route::to(section, query.unwrap_or_default())
     }
 
-    /// Records a section's route, and updates the URL if that section is visible.
+    /// Saves `route` as the latest route of its dashboard section, and updates the URL if that section is
+    /// visible. If `is_step` is set, the update adds a browser history entry.
     fn set_route(&mut self, route: Route, is_step: bool) {
         self.visited[route.section as usize] = Some(route.query.clone().into());
         if self.route.section == route.section && self.route != route {
@@ -195,12 +197,13 @@ impl App {
         }
     }
 
-    /// Navigates to the Lab section, which then opens the data in `self.input`.
+    /// Navigates to the Lab (the simulator), which then opens the cluster or simulation stored in
+    /// `self.input`.
     fn show_lab(&mut self) {
         let lab = Route::to(Section::Lab, "");
         page::set_hash(&lab.to_string());
-        // Switch sections now instead of waiting for the `hashchange` event. Otherwise the Lab would still
-        // count as hidden, and its next query update would not reach the URL.
+        // Switch to the Lab section now instead of waiting for the `hashchange` event. Until the switch, the
+        // Lab counts as hidden, and the URL is not updated when a hidden section changes its query.
         self.go(lab);
     }
 
@@ -233,7 +236,8 @@ impl App {
         self.route = route;
     }
 
-    /// Renders a tab that links to the section's last route.
+    /// Renders the top bar's tab for a dashboard section. The tab links to the route at which the user last
+    /// left that section.
     fn tab(&self, section: Section) -> Html {
         let is_current = self.is_visible(section);
         html! {
@@ -248,7 +252,8 @@ impl App {
         self.route.section == section
     }
 
-    /// Renders a section, or returns `None` if it has not been visited.
+    /// Renders the content of a dashboard section, or returns `None` if the user has not visited the section
+    /// yet.
     fn section(&self, ctx: &Context<Self>, section: Section) -> Option<Html> {
         let link = ctx.link();
         let active = self.is_visible(section);

@@ -111,8 +111,8 @@ pub fn moment(at_us: u64, step_us: u64) -> String {
     }
 }
 
-/// Formats a delay. Delays below a millisecond, common between nodes on one host, are shown in microseconds;
-/// zero is shown as "immediately".
+/// Formats a delay for display. Delays below a millisecond, which are common between nodes on one host, are
+/// shown in microseconds; zero is shown as "immediately".
 pub fn after(us: u64) -> String {
     match us {
         0 => "immediately".to_owned(),
@@ -159,7 +159,7 @@ pub fn time_of_day(at: Instant) -> String {
     format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000)
 }
 
-/// Formats the time of day with seconds, adding the day unless it is today.
+/// Formats a time of day to the second. The day is included unless it is today.
 pub fn when(at_us: u64, now_us: u64) -> String {
     let ahead_us = i64::from(ZONE.get().unwrap_or_default()) * 60_000_000;
     let day = |us: u64| us.saturating_add_signed(ahead_us) / 86_400_000_000;

@@ -1,5 +1,5 @@
-//! Tests that a Lab link and a recording from a previous release, stored in `released/`, still open without
-//! loss.
+//! Compatibility tests for data saved by a previous release. They check that the simulation link and the
+//! recording stored in `released/` still open without losing data.
 
 use crate::replay::file;
 use crate::replay::recording::Recording;
@@ -14,7 +14,8 @@ use std::io::Read;
 const SCENARIO: &[u8] = include_bytes!("../../released/0.1.0/scenario.yaml");
 const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz");
 
-/// Asserts that `now` contains everything in `before`. Additions are allowed.
+/// Asserts that the JSON form of `now` contains every field and value in `before`. `now` may have additional
+/// fields.
 #[track_caller]
 fn holds(now: impl Serialize, before: &Value) {
     let now = serde_json::to_value(now).expect("failed to serialise");

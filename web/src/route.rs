@@ -18,13 +18,13 @@ impl Section {
     /// All sections, in display order.
     pub const ALL: [Self; 4] = [Self::Live, Self::Lab, Self::Compare, Self::Replay];
 
-    /// Returns `true` if the section always has a tab in the top bar. The other sections are reached through
-    /// links.
+    /// Returns `true` if this dashboard section always has a tab in the top bar. The other sections are
+    /// reached through links.
     pub fn is_main(self) -> bool {
         matches!(self, Self::Live | Self::Lab)
     }
 
-    /// Returns the name used in URLs.
+    /// Returns the name that identifies this dashboard section in URLs.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Lab => "lab",
@@ -48,7 +48,8 @@ impl Section {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     pub section: Section,
-    /// The section-specific query; empty to keep the current state.
+    /// The part of the URL hash after `?`, which the dashboard section interprets. If it is empty, the
+    /// section keeps its current state.
     pub query: String,
 }
 

@@ -6,24 +6,24 @@ use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, closure::Closure};
 use web_sys::{ErrorEvent, Event, MessageEvent, Worker, WorkerOptions, WorkerType};
 
-/// The `id` of the `link` element that points to the worker script.
+/// The `id` of the HTML `<link>` element that contains the URL of the Web Worker's script.
 const SCRIPT_ID: &str = "worker";
 
 /// The kind of work that a Web Worker does. The first message sent to the worker selects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
-    /// Simulates clusters.
+    /// The worker runs cluster simulations.
     Simulate,
-    /// Replays recordings.
+    /// The worker plays a recorded trace file.
     Replay,
-    /// Joins a live cluster.
+    /// The worker joins a live cluster as a browser client.
     Join,
 }
 
 impl Job {
     const ALL: [Self; 3] = [Self::Simulate, Self::Replay, Self::Join];
 
-    /// Encodes the job as the worker's first message.
+    /// Encodes this kind of job as the first message to send to a new worker.
     fn message(self) -> [u8; 1] {
         [self as u8]
     }
@@ -78,7 +78,7 @@ impl Background {
             let (worker, outbox) = (worker.clone(), Rc::clone(&outbox));
             Closure::new(move |event: MessageEvent| match event.data().dyn_into::<Uint8Array>() {
                 Ok(bytes) => on_bytes(bytes.to_vec()),
-                // Any non-binary message signals that the worker is ready.
+                // The worker signals that it is ready by posting a message that is not binary.
                 Err(_) => {
                     if let Outbox::Waiting(waiting) = outbox.replace(Outbox::Open) {
                         waiting.iter().for_each(|bytes| transfer(&worker, bytes));
@@ -86,7 +86,7 @@ impl Background {
                 }
             })
         };
-        // A script load failure produces an event without a message.
+        // If the worker's script fails to load, the browser fires an error event that has no message text.
         let on_error = Closure::new(move |event: Event| {
             let message = event.dyn_ref::<ErrorEvent>().map(ErrorEvent::message);
             on_error(message.unwrap_or_else(|| format!("failed to load {script}")));

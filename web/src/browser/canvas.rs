@@ -30,14 +30,16 @@ impl Canvas {
         Some(canvas)
     }
 
-    /// Resizes the bitmap to match the element and the device pixel ratio, and clears it.
+    /// Resizes the canvas's pixel buffer to match its displayed size and the device pixel ratio. This also
+    /// clears the canvas.
     pub fn fit(&mut self) {
         let scale = window().device_pixel_ratio().clamp(1.0, 3.0);
         self.size = (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
         let (width, height) = self.size();
         self.element.set_width((f64::from(width) * scale).round() as u32);
         self.element.set_height((f64::from(height) * scale).round() as u32);
-        // Resizing resets the context's state, including the font.
+        // Resizing a canvas resets all settings of its drawing context, including the font, transform and
+        // dash pattern.
         let _ = self.context.set_transform(scale, 0.0, 0.0, scale, 0.0, 0.0);
         self.dashed = false;
     }
@@ -93,7 +95,7 @@ impl Canvas {
         self.context.fill();
     }
 
-    /// Strokes the path, dashed if `dash` is positive.
+    /// Draws the outline of the current path. The line is dashed if `dash` is positive.
     pub fn stroke(&mut self, color: &str, alpha: f32, width: f32, dash: f32) {
         if self.dashed != (dash > 0.0) {
             self.dashed = dash > 0.0;

@@ -16,10 +16,10 @@ use web_sys::{
 };
 use yew::NodeRef;
 
-/// How long a download's object URL stays valid.
+/// How long the temporary `blob:` URL of a downloaded file stays valid, in milliseconds.
 const KEPT_MS: u32 = 60_000;
 
-/// Downloads `text` as a file. Returns `false` if the browser rejects it.
+/// Downloads `text` as a file. Returns `false` if the browser rejects the download.
 pub fn save(name: &str, kind: &str, text: &str) -> bool {
     // Build the blob from bytes. Building it from a string would make the browser keep two copies of the
     // text.
@@ -60,7 +60,7 @@ fn picture(canvases: &[&NodeRef], ground: &str) -> Option<String> {
     sheet.to_data_url().ok()
 }
 
-/// Starts a download by clicking a temporary link.
+/// Downloads `url` as a file called `name`, by clicking a temporary `<a>` element.
 fn follow(name: &str, url: &str) -> bool {
     let anchor = window().document().and_then(|document| document.create_element("a").ok());
     let Some(anchor) = anchor.and_then(|anchor| anchor.dyn_into::<HtmlAnchorElement>().ok()) else {
@@ -86,7 +86,7 @@ pub fn copy(text: &str, done: impl FnOnce(bool) + 'static) {
     spawn_local(async move { done(JsFuture::from(copied).await.is_ok()) });
 }
 
-/// Selects all text in the input with this `id`, for copying by keyboard.
+/// Selects all text in the `<input>` element with this `id`, so that the user can copy it with the keyboard.
 pub fn select_text(id: &str) {
     if let Some(input) = page::element::<HtmlInputElement>(id) {
         let _ = input.focus();
@@ -94,12 +94,13 @@ pub fn select_text(id: &str) {
     }
 }
 
-/// Numbers asynchronous file reads, so that a slow earlier read cannot replace the result of a later one.
+/// A counter that gives each asynchronous file read a sequence number. It is used to discard the result of a
+/// slow read if a later read has started.
 #[derive(Debug, Default)]
 struct Reads(Cell<u32>);
 
 impl Reads {
-    /// Starts a read and returns its number.
+    /// Registers the start of a file read and returns its sequence number.
     fn begin(&self) -> u32 {
         self.0.set(self.0.get().wrapping_add(1));
         self.0.get()
@@ -120,7 +121,7 @@ thread_local! {
 pub struct Given {
     /// The file name.
     pub name: String,
-    /// The contents, or the read error.
+    /// The file's contents, or an error message if the file could not be read.
     pub bytes: Result<Vec<u8>, String>,
 }
 
@@ -173,11 +174,11 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
 /// The state of a file drag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Dragged {
-    /// A file is over the page.
+    /// The user is dragging a file over the page.
     Over,
     /// The user dragged the file out of the page.
     Away,
-    /// The file was dropped.
+    /// The user dropped this file on the page.
     Dropped(File),
 }
 
@@ -209,7 +210,7 @@ pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
     ]
 }
 
-/// Returns the drag data if it contains files.
+/// Returns the data that is being dragged in `event`, if it contains files.
 fn files_of(event: &Event) -> Option<DataTransfer> {
     let transfer = event.dyn_ref::<DragEvent>()?.data_transfer()?;
     transfer.types().includes(&"Files".into(), 0).then_some(transfer)

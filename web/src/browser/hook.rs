@@ -48,7 +48,7 @@ impl Hook {
         Self { pending, _closure: closure }
     }
 
-    /// Resolves or rejects the JavaScript promise of the request `id`.
+    /// Resolves or rejects the promise that was returned by the `traceHash` call with the request ID `id`.
     pub fn answer(&self, id: u32, hash: Result<u64, String>) {
         let Some((resolve, reject)) = self.pending.borrow_mut().promises.remove(&id) else { return };
         let _ = match hash {

@@ -21,7 +21,8 @@ pub fn hash() -> String {
     window().location().hash().unwrap_or_default()
 }
 
-/// Returns `true` if the dashboard was embedded by `rumormill-lab.js`.
+/// Returns `true` if the dashboard is embedded in another web page. The embedding script, `rumormill-lab.js`,
+/// indicates this with the URL query `?embed`.
 pub fn is_embedded() -> bool {
     window().location().search().is_ok_and(|search| search == "?embed")
 }
@@ -70,8 +71,8 @@ pub fn own_socket_address() -> Option<String> {
     Some(format!("{scheme}://{}{folder}", location.host().ok()?))
 }
 
-/// Returns the WebSocket URL of the node that served the dashboard, if any. A node identifies itself with a
-/// `meta` element.
+/// Returns the WebSocket URL of the node that served the dashboard, or `None` if another kind of server did.
+/// A node marks the HTML that it serves with a `<meta>` element.
 pub fn own_node() -> Option<String> {
     window().document()?.query_selector("meta[name=rumormill-node]").ok()??;
     own_socket_address()
@@ -130,7 +131,7 @@ fn storage() -> Option<Storage> {
     window().local_storage().ok()?
 }
 
-/// Sets `data-theme` on the root element.
+/// Applies a colour theme by setting the `data-theme` attribute of the `<html>` element.
 pub fn set_theme(word: &str) {
     if let Some(root) = window().document().and_then(|document| document.document_element()) {
         let _ = root.set_attribute("data-theme", word);
@@ -144,8 +145,8 @@ const KEYS_KEY: &str = "rumormill.keys";
 /// local storage is unavailable.
 const KEYS_ATTRIBUTE: &str = "data-keys";
 
-/// Returns `true` if single-key shortcuts are enabled. A choice made during this visit overrides the stored
-/// one.
+/// Returns `true` if single-key keyboard shortcuts are enabled. A choice made since the page was loaded
+/// overrides the one in local storage.
 pub fn single_keys() -> bool {
     let root = window().document().and_then(|document| document.document_element());
     let chosen = root.and_then(|root| root.get_attribute(KEYS_ATTRIBUTE));
@@ -193,8 +194,8 @@ pub struct Key {
     /// The DOM key name: `" "`, `"a"`, `"ArrowLeft"`, `"?"`. Non-Latin layouts are mapped to the English
     /// layout.
     pub name: String,
-    /// Whether Ctrl, Alt or Meta is held, other than to type a character. Such presses are left to the
-    /// browser.
+    /// Whether Ctrl, Alt or Meta is held down, unless it is needed to type the character (as with AltGr). The
+    /// dashboard leaves key presses with a modifier to the browser.
     pub with_modifier: bool,
     /// Whether the event was repeated automatically because the key is held down.
     pub repeated: bool,
@@ -278,7 +279,8 @@ pub fn to_top() {
     window().scroll_to_with_x_and_y(0.0, 0.0);
 }
 
-/// Scrolls until the element matching `css`, if displayed, starts in the upper half of the viewport.
+/// Scrolls the page so that the top of the element matching the selector `css` is in the upper half of the
+/// viewport. Does nothing if the element is hidden.
 pub fn lift(css: &str) {
     let element = select(css);
     let (Some(element), Some(height)) = (element, window().inner_height().ok().and_then(|h| h.as_f64()))
@@ -333,7 +335,8 @@ pub struct Tabs {
 }
 
 impl Tabs {
-    /// Opens the channel `name`, sends `said` if given, and replies to incoming messages with `answer`.
+    /// Opens the cross-tab broadcast channel `name`, and sends the text `said` on it, if given. Each message
+    /// from another tab is passed to `answer`, whose result, if any, is sent as the reply.
     pub fn new(
         name: &str,
         said: Option<&str>,
@@ -364,7 +367,8 @@ impl Drop for Tabs {
     }
 }
 
-/// Calls `left` on reload, close or navigation away. The callback must return quickly.
+/// Calls `left` when the user reloads, closes or navigates away from the page. The callback must return
+/// quickly.
 pub fn on_leave(mut left: impl FnMut() + 'static) -> Listener {
     Listener::new(&window(), "pagehide", move |_| left())
 }

@@ -100,7 +100,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // Cannot fail for a socket returned by `open`.
+        // `close` cannot fail here, because it is called without a close code or reason.
         let _ = self.socket.close();
     }
 }
@@ -110,7 +110,8 @@ impl Drop for Socket {
 pub enum Seen {
     /// No server responded.
     Nothing,
-    /// A server responded, but CORS hides the response.
+    /// A server responded, but the browser's cross-origin (CORS) rules prevent the page from reading the
+    /// response.
     Hidden,
     /// A server responded, and the page is allowed to read the response.
     Answer {

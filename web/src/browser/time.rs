@@ -25,7 +25,8 @@ pub fn zone_minutes() -> i32 {
     -js_sys::Date::new_0().get_timezone_offset() as i32
 }
 
-/// Returns the global scope. A worker's scope is not a `Window`, but has the same timer methods.
+/// Returns the JavaScript global object as a `Window`, for setting timers. In a Web Worker the global object
+/// is not really a `Window`, but it has the same timer methods.
 fn window() -> Window {
     js_sys::global().unchecked_into()
 }
@@ -95,7 +96,8 @@ impl Drop for Interval {
     }
 }
 
-/// Runs a callback with [`now_ms`] before each repaint until dropped. Hidden pages do not repaint.
+/// An animation loop that calls a callback with [`now_ms`] before each browser repaint, until this value is
+/// dropped. The callback does not run while the page is hidden.
 #[derive(Debug)]
 pub struct Frames {
     state: Rc<RefCell<FrameState>>,
@@ -136,8 +138,8 @@ impl FrameState {
 
 impl Drop for Frames {
     fn drop(&mut self) {
-        // Cancelling fails only if the window is closed. The animation callback may itself drop this value;
-        // its closure then stays alive until it returns.
+        // `cancel_animation_frame` fails only if the window is closed. It is safe to drop this value from
+        // inside the animation callback, because the callback's closure stays alive until it returns.
         let _ = window().cancel_animation_frame(self.state.borrow().id);
     }
 }

@@ -1,5 +1,6 @@
-//! The simulations of the Compare section: four gossip strategies, each in four fault cases. Also encodes the
-//! cluster settings in the URL.
+//! Defines the simulations that the Compare section runs. Each of four gossip strategies is simulated in four
+//! fault cases: no fault, message loss, crashes and a network partition. This module also encodes the cluster
+//! settings in the URL.
 
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Errors, Field, Setup};
@@ -15,11 +16,11 @@ const WARM_UP_US: [u64; 3] = [500_000, 2_500_000, 4_500_000];
 /// The simulated time of the write whose propagation is measured.
 const WRITE_US: u64 = 6_500_000;
 
-/// The simulated time at which playback starts when a result is opened in the Lab. It is just before the
-/// first fault.
+/// The simulated time at which playback starts when the user opens a comparison result in the Lab (the
+/// simulator). It is just before the first fault is injected.
 pub const SHOWN_FROM_US: u64 = WRITE_US - 500_000;
 
-/// How long the network partition lasts after the measured write.
+/// How long after the measured write the simulated network partition heals, in microseconds.
 const CUT_US: u64 = 4_000_000;
 
 /// The packet loss percentage for `Case::Loss` if the user has not configured any loss.
@@ -32,7 +33,7 @@ const SETUP_BYTES_MAX: usize = 10_000;
 /// visibly change the medians.
 pub const SEEDS: u64 = 10;
 
-/// The strategies in display order.
+/// The gossip strategies that are compared, in display order.
 pub const STRATEGIES: [Strategy; 4] =
     [Strategy::Hybrid, Strategy::Tree, Strategy::Random, Strategy::Plumtree];
 
@@ -41,7 +42,7 @@ pub const STRATEGIES: [Strategy; 4] =
 pub enum Case {
     /// No fault.
     Baseline,
-    /// Message loss at the configured rate, or 10%.
+    /// Messages are lost at the rate that the user configured, or at 10% if the user configured no loss.
     Loss,
     /// One node in ten crashes just before the measured write, so its peers have no time to detect the crash.
     Crashes,
@@ -50,10 +51,10 @@ pub enum Case {
 }
 
 impl Case {
-    /// All cases in display order.
+    /// All fault cases, in display order.
     pub const ALL: [Self; 4] = [Self::Baseline, Self::Loss, Self::Crashes, Self::Cut];
 
-    /// Returns the name used in test IDs.
+    /// Returns the name that identifies this fault case in `data-testid` attributes.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Baseline => "calm",
@@ -73,7 +74,8 @@ impl Case {
         }
     }
 
-    /// Returns `setup` adjusted for this case and `strategy`.
+    /// Returns a copy of the cluster settings `setup` that uses `strategy`, push-pull mode and the packet
+    /// loss of this fault case.
     pub fn setup(self, setup: &Setup, strategy: Strategy) -> Setup {
         let loss = match self {
             Self::Loss if setup.number(Field::Loss).is_some_and(|loss| loss > 0.0) => setup.text(Field::Loss),
@@ -96,9 +98,9 @@ impl Case {
             Self::Crashes => {
                 // The crashes start at node 8, or at the last node if the cluster is smaller.
                 let first = 8.min(nodes.saturating_sub(1)).max(1);
-                // Crashing exactly every tenth node would hit only leaves or only inner nodes of the hybrid
-                // strategy's broadcast tree. To get a mix, shift the position by one within each successive
-                // group of ten nodes.
+                // The hybrid strategy's broadcast tree has a regular structure, so crashing exactly every
+                // tenth node would hit either only leaves or only inner nodes. To hit both, crash a node one
+                // position later in each successive group of ten.
                 let moved = |node: u32| (node / 10 * 10 + (node + node / 10) % 10).min(nodes - 1);
                 (first..nodes)
                     .step_by(10)
@@ -130,8 +132,8 @@ pub fn write(setup: &Setup) -> String {
         .map_or_else(String::new, |packed| ["setup=", &packed].concat())
 }
 
-/// Decodes the cluster settings from a URL query, falling back to the defaults. The flag is `true` if the
-/// query contained settings that were corrupt.
+/// Decodes the cluster settings from a URL query, falling back to the defaults. The returned `bool` is `true`
+/// if the query contained corrupt settings.
 pub fn read(query: &str) -> (Setup, bool) {
     let packed = crate::route::value(query, "setup");
     let setup = packed.and_then(|packed| unpack(packed, SETUP_BYTES_MAX));

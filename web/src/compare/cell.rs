@@ -5,7 +5,8 @@ use crate::draw::chart::{Plot, path, svg};
 use crate::format::{nodes, span};
 use yew::prelude::*;
 
-/// Returns the end of the time axis shared by `cells`.
+/// Returns the time at which the x axis ends in the charts of `cells`, so that all of these charts use the
+/// same scale.
 pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
     let took =
         cells.clone().filter_map(|cell| cell.band.worst_run.1.or(cell.band.took_us.map(|[.., us]| us))).max();
@@ -15,8 +16,8 @@ pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Optio
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     let plot = Plot::in_svg(end_us.unwrap_or(1));
     let [band, median] = cell.band.paths(&plot);
-    // Mark the end of the slowest run with a vertical line. If only one node is late, the curve is too close
-    // to the median line to show the delay.
+    // Draw a vertical line at the time when the slowest simulation run finished. The curves alone would hide
+    // a single late node, because one node barely changes the fraction of nodes that have the write.
     let worst = cell.band.worst_run.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
     html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
 }

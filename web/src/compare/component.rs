@@ -24,7 +24,7 @@ pub struct CompareProps {
     pub query: AttrValue,
     /// Updates the URL query.
     pub on_query: Callback<(AttrValue, bool)>,
-    /// Whether the section is visible. Nothing is computed while it is hidden.
+    /// Whether the Compare section is visible. No simulations run while it is hidden.
     pub active: bool,
     /// Opens a simulation run in the Lab section.
     pub on_play: Callback<Rc<Handoff>>,

@@ -24,7 +24,7 @@ pub struct Cell {
     pub bytes: u64,
     /// The fraction of nodes that have the write over time, as percentiles over all simulation runs.
     pub band: Band,
-    /// The random seed of a simulation run that had the median result.
+    /// The random seed of a simulation run whose result was the median of all runs in this table cell.
     pub seed: u64,
 }
 
@@ -37,7 +37,8 @@ pub fn cells(queue: &Queue) -> Cells {
     (0..STRATEGIES.len() * Case::ALL.len()).map(|plan| cell(queue.outcomes(plan))).collect()
 }
 
-/// Summarises `outcomes`, or returns `None` if there are none.
+/// Summarises the `outcomes` of several simulation runs as one table cell, or returns `None` if there are no
+/// outcomes.
 pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     let band = band::band(outcomes)?;
     let median = |of: &dyn Fn(&Outcome) -> Option<u64>| {
@@ -69,7 +70,7 @@ pub fn recommendation(cells: &Cells) -> Option<String> {
     let rows = || STRATEGIES.into_iter().zip(all.chunks(Case::ALL.len()));
     let is_sure = |row: &[&Cell]| row.iter().all(|cell| cell.complete == cell.runs);
     let calm_us = |row: &[&Cell]| row[0].took_us.unwrap_or(u64::MAX);
-    // Never recommend the plain tree, which has no anti-entropy repair.
+    // Never recommend the tree strategy, because it has no anti-entropy to repair lost writes.
     let sure = || rows().filter(|(strategy, row)| *strategy != Strategy::Tree && is_sure(row));
     let quickest = sure().min_by_key(|(_, row)| calm_us(row));
     let cheapest = sure().min_by_key(|(_, row)| row[0].bytes);
@@ -127,7 +128,8 @@ fn display_name(strategy: Strategy) -> String {
 mod tests {
     use super::*;
 
-    /// Returns an outcome with the given duration, missed nodes and bytes.
+    /// Returns the outcome of a simulation run with the given propagation time, number of nodes that missed
+    /// the write, and bytes sent.
     fn outcome(took_us: Option<u64>, missed: u32, bytes: u64) -> Outcome {
         let steps = vec![(0, 0.1), (took_us.unwrap_or(9), 1.0)];
         Outcome { seed: 1, steps, took_us, missed, up: 45, bytes }

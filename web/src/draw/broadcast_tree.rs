@@ -1,4 +1,5 @@
-//! Broadcast trees that are determined by the member list alone.
+//! Computes and lays out the broadcast trees of those gossip strategies whose tree depends only on the member
+//! list.
 
 use super::layout::{Layout, Point};
 use rumormill_core::broadcast::{senders, tree::Tree};
@@ -55,8 +56,8 @@ impl BroadcastTree {
     }
 }
 
-/// Reorders the root's children so that those that forward are spread along the row, above their own
-/// children.
+/// Rearranges the row of the root's children in a tree layout. Children that have children of their own are
+/// spread evenly along the row, so that each is drawn above its subtree.
 fn above_their_children(places: &mut [Point], senders: &[u32]) {
     let sender = |node: u32| senders[node as usize];
     let count = places.len() as u32;

@@ -5,7 +5,8 @@ use super::layout::Point;
 use super::shapes::{Color, Ink, Layer, Shapes, layer};
 use yew::prelude::*;
 
-/// The plot's edges in pixels, and the time at its right edge. Time starts at 0.
+/// The drawing area of a chart: its edges in pixels, and the time at its right edge. The time at its left
+/// edge is 0.
 #[derive(Clone, Copy, Debug)]
 pub struct Plot {
     pub left: f32,
@@ -27,7 +28,7 @@ impl Plot {
         }
     }
 
-    /// Creates a plot that fills an [`svg`].
+    /// Creates a plot whose coordinates cover the whole image that [`svg`] renders.
     pub fn in_svg(end_us: u64) -> Self {
         Self::new((1_000.0, 1_000.0), [0.0; 4], end_us)
     }
@@ -56,7 +57,7 @@ impl Plot {
         line
     }
 
-    /// Extends a line's last value to `until_us`.
+    /// Extends the chart line `line` horizontally from its last point to the time `until_us`.
     pub fn hold(&self, mut line: Vec<Point>, until_us: u64) -> Vec<Point> {
         line.extend(line.last().map(|last| Point::new(self.at(until_us, 0.0).x, last.y)));
         line
@@ -79,7 +80,7 @@ impl Plot {
         layer(Color::Line, 1.0, Ink::Stroke(1.0), Shapes::Lines(lines.collect()))
     }
 
-    /// Returns the position of a time label.
+    /// Returns the position of the x-axis label for the time `at_us`.
     pub fn tick(&self, at_us: u64) -> Point {
         Point::new(self.at(at_us, 0.0).x, self.bottom + 11.0)
     }

@@ -21,15 +21,15 @@ pub struct Cluster {
     /// All nodes in the order of their positions in the broadcast tree, each with whether it currently
     /// forwards writes.
     pub tree_order: Vec<(u32, bool)>,
-    /// For each node, the node from which it received the displayed write, if known. The writer is its own
-    /// parent.
+    /// For each node, the peer from which it received the write whose propagation is shown, if known. The
+    /// entry for the node that made the write is that node itself.
     pub parents: Vec<Option<u32>>,
-    /// The links on which Plumtree pushes writes immediately. If set, they are drawn instead of the edges
-    /// from `parents`.
+    /// The eager links of the Plumtree strategy, on which nodes forward writes immediately. If set, the
+    /// propagation view draws these links instead of the tree given by `parents`.
     pub eager_links: Option<Vec<(u32, u32)>>,
     pub zones: Zones,
-    /// The unused height of the margins reserved for the caption and the legend. Grid and tree layouts extend
-    /// into this space.
+    /// The number of pixels that the caption and the legend leave unused in the top and bottom margins of the
+    /// canvas. Grid and tree layouts extend into each margin by this amount.
     pub spare_px: f32,
 }
 
@@ -37,8 +37,8 @@ pub struct Cluster {
 pub struct Figure {
     pub layout: Layout,
     pub lines: Vec<(Point, Point)>,
-    /// Tree edges that lead to the same or a higher level. They are dashed so that they do not obscure the
-    /// downward edges.
+    /// The edges of the broadcast tree that point sideways or upwards on the canvas. They are drawn dashed so
+    /// that they do not obscure the downward edges.
     pub back: Vec<(Point, Point)>,
     pub names: Vec<(Point, String)>,
     pub discs: Discs,
@@ -63,7 +63,8 @@ impl Figure {
         Self { names, cluster, made_for: (view_kind, size), ..figure }
     }
 
-    /// Recomputes the layout if the inputs changed, and returns `true` if so.
+    /// Recomputes the node positions if the view, the cluster or the canvas size has changed. Returns `true`
+    /// if it recomputed them.
     pub fn update(&mut self, view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> bool {
         let is_stale = self.made_for != (view_kind, size) || self.cluster != cluster;
         if is_stale {
@@ -73,7 +74,8 @@ impl Figure {
     }
 
     pub fn layers(&self) -> Vec<Layer> {
-        // Fade the lines in large clusters, where they would merge into a solid disc.
+        // Make the lines between nodes more transparent in large clusters, where so many lines overlap that
+        // they would form a solid area.
         let alpha = (20.0 / self.layout.nodes.len().max(1) as f32).clamp(0.08, 0.6);
         vec![
             layer(
@@ -146,8 +148,8 @@ impl Cluster {
         edges.iter().map(|&(parent, child)| (active[parent as usize], active[child as usize])).collect()
     }
 
-    /// Calls `lay_out` with the canvas height plus the unused top and bottom margins, and shifts the result
-    /// up to match.
+    /// Computes a grid or tree layout with `lay_out`, letting it extend by `spare_px` into the top and bottom
+    /// margins of the canvas.
     fn in_rows(&self, (width, height): (f32, f32), lay_out: &dyn Fn(u32, f32, f32) -> Layout) -> Layout {
         let mut layout = lay_out(self.names.len() as u32, width, height + 2.0 * self.spare_px);
         layout.nodes.iter_mut().for_each(|place| place.y -= self.spare_px);

@@ -4,7 +4,7 @@ use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::sort::sort_by;
 use std::cmp::Ordering;
 
-/// Maximum length of a node label in the Lab, in characters.
+/// Maximum length of a node label in the Lab (the simulator), in characters.
 pub const CHARS_MAX: usize = 6;
 
 /// Estimated width of one character of a label.
@@ -15,15 +15,18 @@ const GAP_PX: f32 = 3.0;
 const CHARS_MIN: usize = 4;
 /// Height of one line of label text.
 const LINE_PX: f32 = 11.0;
-/// Half the label width that layouts assume. Wider labels are moved further from their node.
+/// Half the width of a typical node label, in pixels. Layouts position labels for this width, so a wider
+/// label is moved further from its node.
 const HALF_PX: f32 = 6.0;
-/// Extra gap between a node on the ring and its label, for the circle that marks a selected node.
+/// Extra gap in pixels between a node and its label in the ring layout. It leaves space for the circle that
+/// is drawn around a selected node.
 const SELECTION_PX: f32 = 3.0;
-/// The label width that fits next to a ring. For wider labels, the ring is made smaller.
+/// The width in pixels that the ring layout leaves for node labels by default. If a label is wider, the ring
+/// is made smaller.
 const MARGIN_PX: f32 = 16.0;
 
-/// Shortens the sorted `names` to `most` characters, keeping the start of each or the part that differs from
-/// its neighbours.
+/// Shortens each node name to at most `most` characters. The start of a name is kept if it is unique;
+/// otherwise the part that differs from similar names is kept. `names` must be sorted.
 pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     let alike = |a: &str, b: &str| a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
@@ -47,7 +50,7 @@ pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     names.iter().enumerate().map(cut).collect()
 }
 
-/// Lays out a ring with enough margin for `names`.
+/// Arranges the nodes on a ring, leaving enough space on its left and right for the labels `names`.
 pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
     let room = (widest_px(names) - MARGIN_PX).clamp(0.0, width * 0.2);
     let mut layout = Layout::ring(names.len() as u32, width - 2.0 * room, height);
@@ -103,7 +106,8 @@ fn room(layout: &Layout) -> usize {
     let room_px = match (layout.shape, layout.names) {
         (Shape::Ring, _) | (_, Names::Nowhere) => f32::MAX,
         (_, Names::Below) => closest_px(layout),
-        // A grid's row labels use the space between the canvas edge and the first column.
+        // In a crowded grid, only the first node of each row has a label. That label must fit between the
+        // left edge of the canvas and the node.
         (Shape::Grid { .. }, _) => {
             layout.nodes.first().map_or(0.0, |node| node.x) - layout.node_radius - 10.0
         }

@@ -5,7 +5,7 @@
 use crate::browser::math::{cos, sin};
 use std::f32::consts::{PI, TAU};
 
-/// Maximum number of nodes in a crowded tree layout that still gets node labels.
+/// If a tree layout has more nodes than this and is too crowded for labels, all node labels are omitted.
 const NAMED_MAX: u32 = 100;
 
 /// A position in CSS pixels from the canvas's top left corner.
@@ -26,7 +26,8 @@ impl Point {
         Self { x: self.x + (other.x - self.x) * part, y: self.y + (other.y - self.y) * part }
     }
 
-    /// Returns the point at distance `far` and `angle` radians, clockwise from the right.
+    /// Returns the point that is `far` pixels away from `self` in the direction `angle`. The angle is in
+    /// radians, clockwise from the positive x axis.
     #[must_use]
     pub fn beside(self, angle: f32, far: f32) -> Self {
         Self::new(self.x + far * cos(angle.into()) as f32, self.y + far * sin(angle.into()) as f32)
@@ -41,7 +42,7 @@ impl Point {
 pub enum Shape {
     #[default]
     Ring,
-    /// A grid with this many columns.
+    /// Nodes are arranged in a grid with this many columns.
     Grid { columns: u32 },
     /// Nodes are arranged in rows, one for each level of a tree.
     Levels,
@@ -52,10 +53,11 @@ pub enum Shape {
 pub enum Names {
     #[default]
     Below,
-    /// Labels are to the right of the nodes, because the tree levels are too close for labels below. In a
-    /// grid, only the first node of each row is labelled, on its left.
+    /// Labels are placed next to the nodes, because the rows are too close together for labels below them. In
+    /// a tree, each label is on the right of its node. In a grid, only the first node of each row is
+    /// labelled, on its left.
     Beside,
-    /// Neither below nor next to the nodes is there enough space for every label.
+    /// There is not enough space to label every node, either below or next to it.
     Nowhere,
 }
 
@@ -64,7 +66,7 @@ pub enum Names {
 pub struct Layout {
     /// Node positions by index.
     pub nodes: Vec<Point>,
-    /// The centre of the ring.
+    /// The centre of the circle on which the ring layout places the nodes.
     pub center: Point,
     /// The x coordinate beyond which node labels must not extend, if any.
     pub(super) right_edge: Option<f32>,
@@ -73,12 +75,14 @@ pub struct Layout {
     pub node_radius: f32,
     /// The number of concentric circles that form the ring; 0 if there are no nodes.
     pub rows: u32,
-    /// The number of angular positions around the ring: the node count, rounded up to a multiple of `rows`.
+    /// The number of evenly spaced angles at which the ring layout can place nodes. This is the node count,
+    /// rounded up to a multiple of the number of concentric circles.
     pub(super) slots: u32,
-    /// Every n-th node on the ring has a label, where n is this value; 0 for no labels.
+    /// The interval between labelled nodes in the ring layout: 1 labels every node, 2 every second node, and
+    /// so on. It is 0 if there are no labels.
     pub label_every: u32,
     pub shape: Shape,
-    /// Label placement in grids and trees.
+    /// Where node labels are placed relative to their nodes in grid and tree layouts.
     pub names: Names,
     /// Extra gap between a node and the label below it, for the circle that marks a selected node.
     pub names_px: f32,
@@ -92,7 +96,8 @@ const NODE_RADIUS_MAX: f32 = 10.0;
 const NODE_RADIUS_MIN: f32 = 3.5;
 /// Node diameter as a fraction of the distance between neighbours.
 const DENSITY: f32 = 0.62;
-/// Maximum fraction of the ring's radius that its concentric circles of nodes may occupy.
+/// Limits how far the concentric circles of nodes may extend inwards from the outermost one, as a fraction of
+/// the ring's radius.
 const ROWS_DEPTH_MAX: f32 = 0.55;
 /// The length of the ring's circumference that one node label needs.
 const LABEL_PX: f32 = 30.0;
@@ -141,7 +146,8 @@ impl Layout {
         if let Shape::Grid { columns } = self.shape { columns.max(1) } else { 1 }
     }
 
-    /// Returns the nearest node if `point` is within `slack` pixels of it.
+    /// Returns the index of the node nearest to `point`, if `point` is at most `slack` pixels outside that
+    /// node's circle.
     pub fn hit(&self, point: Point, slack: f32) -> Option<u32> {
         let near = (0..).zip(&self.nodes).map(|(index, place)| (place.distance(point), index));
         let (distance, index) = near.min_by(|a, b| a.0.total_cmp(&b.0))?;
@@ -155,7 +161,7 @@ impl Layout {
         self.center.beside(angle, out)
     }
 
-    /// Returns the position and node of each label that fits.
+    /// Returns the label position and node index of each node that has space for a label.
     pub fn names(&self) -> Vec<(Point, u32)> {
         let count = self.nodes.len() as u32;
         match self.shape {
@@ -187,8 +193,9 @@ impl Layout {
         }
     }
 
-    /// Returns an arc for each sequence of adjacent nodes in the same partition group, as start angle, end
-    /// angle and group. Angles are in radians, clockwise from the right.
+    /// Returns the arcs that are drawn around the ring to show a network partition. Each arc spans adjacent
+    /// nodes on the same side of the partition, and is given as start angle, end angle and partition group.
+    /// Angles are in radians, clockwise from the positive x axis.
     pub fn arcs(&self, groups: &[u8]) -> Vec<(f32, f32, u8)> {
         let count = groups.len();
         let mut arcs = Vec::new();
@@ -210,7 +217,7 @@ impl Layout {
     }
 }
 
-/// Returns a node's angle from the centre.
+/// Returns the direction of a node from the centre of the ring, in radians.
 fn angle(index: u32, count: u32) -> f32 {
     TAU * index as f32 / count.max(1) as f32 - PI / 2.0
 }

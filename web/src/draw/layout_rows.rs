@@ -3,7 +3,8 @@
 use super::layout::{Layout, Names, Point, Shape};
 use rumormill_core::broadcast::tree::Tree;
 
-/// Side margin in pixels. On its left, a grid uses the wider `NAMES_PX` instead, to fit its row labels.
+/// The left and right margins of the canvas, in pixels. A grid uses the wider `NAMES_PX` as its left margin,
+/// to fit the node labels there.
 const EDGE: f32 = 18.0;
 const NAMES_PX: f32 = 44.0;
 /// Top margin in pixels, reserved for the view's caption.
@@ -67,7 +68,8 @@ impl Layout {
         levelled(count, &levels, width, height)
     }
 
-    /// Lays out nodes by their depth according to `parents`. Nodes without a parent are at the bottom.
+    /// Lays out nodes as a tree with one row per depth, where `parents` gives each node's parent. Nodes
+    /// without a parent are placed at the bottom.
     pub fn by_parents(parents: &[Option<u32>], width: f32, height: f32) -> Self {
         let (count, parents) = (parents.len() as u32, &rooted(parents));
         let mut levels =
@@ -108,8 +110,8 @@ impl Layout {
 fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     let root = (0..).zip(parents).find(|(node, parent)| **parent == Some(*node)).map(|(node, _)| node);
     let mut parents = parents.to_vec();
-    // For each node, the value of `start` whose walk up the parents first visited it. Reaching a node twice
-    // in the same walk means that there is a cycle.
+    // The loop below follows the chain of parents from each node `start`. This vector stores, for each node,
+    // the `start` whose chain visited it first. A chain that visits a node twice is a cycle.
     let mut reached_from = vec![None; parents.len()];
     for start in 0..parents.len() {
         let mut node = start;
@@ -214,13 +216,14 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     }
 }
 
-/// Returns how much further a label can move down from its node if the next row of nodes is `away` pixels
-/// below.
+/// Returns the extra gap, in pixels, to leave between a node and the label below it if the next row of nodes
+/// is `away` pixels lower.
 fn names_px(away: f32, node_radius: f32) -> f32 {
     (away - 2.0 * node_radius - NAME_HIGH_PX).clamp(0.0, 5.0)
 }
 
-/// Returns the column count that gives square cells, rounded to a multiple of 5 for large grids.
+/// Returns the number of grid columns that spaces the nodes equally in both directions. For large grids, the
+/// number is rounded down to a multiple of 5.
 fn columns(count: u32, wide: f32, high: f32) -> u32 {
     let square = (count as f32 * wide / high).sqrt().ceil().max(1.0) as u32;
     if square > 12 { (square / 5 * 5).max(1) } else { square }

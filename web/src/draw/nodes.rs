@@ -14,7 +14,7 @@ pub enum State {
     Joining,
     /// The node's process is suspended.
     Paused,
-    /// A response from the node is overdue.
+    /// The node is unresponsive: a response that was expected from it is overdue.
     Silent,
     Suspect,
     Down,
@@ -60,14 +60,15 @@ pub struct Node {
 pub struct Message {
     pub from: Point,
     pub to: Point,
-    /// Progress from the sender (0) to the receiver (1).
+    /// How far the message has travelled, from 0 (at the sender) to 1 (at the receiver).
     pub part: f32,
     /// Whether this kind of message can carry writes.
     pub is_payload: bool,
     pub is_lost: bool,
 }
 
-/// The fraction of the way from sender to receiver at which a lost message stops.
+/// The point at which the animation of a lost message stops, as a fraction of the distance from sender to
+/// receiver.
 const LOST_AT: f32 = 0.5;
 
 /// The length of the trail drawn behind a moving message, as a fraction of the distance from sender to
@@ -105,8 +106,8 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
-    // Joining, unresponsive and suspected nodes have their own shapes. If they have the write, they get a
-    // green dot instead of a green fill.
+    // Joining, unresponsive and suspected nodes are drawn with special shapes. To keep those shapes
+    // recognisable, such a node gets a green dot instead of a green fill when it has the displayed write.
     let doubted = |state, news| {
         news == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
     };

@@ -18,7 +18,8 @@ pub struct Scene {
     pub selected: Option<u32>,
     /// The nodes to which the selected node is connected.
     pub linked: Vec<u32>,
-    /// The hops by which the displayed write reached the selected node, as sender and receiver.
+    /// The hops by which the write whose propagation is shown reached the selected node. Each hop is a pair
+    /// of sender and receiver indices.
     pub path: Vec<(u32, u32)>,
     /// Whether messages are drawn without animation, with a line from sender to receiver.
     pub is_still: bool,

@@ -13,13 +13,14 @@ pub struct Diagram {
     /// One horizontal lane per node, from top to bottom.
     pub lanes: Vec<Lane>,
     pub messages: Vec<Message>,
-    /// Events on individual nodes. Each has a lane index, a time, and the two states that select its symbol.
+    /// Events that are drawn as a symbol on one node's timeline. Each has the lane index, the time, and the
+    /// node state and write state that determine the symbol.
     pub signs: Vec<(usize, u64, State, WriteState)>,
     /// The time and label of each cluster-wide event, such as a network partition.
     pub borders: Vec<(u64, String)>,
     /// The time before which no data is available, and the explanation shown in that part of the diagram.
     pub unknown: Option<(u64, &'static str)>,
-    /// The index of the selected node's lane.
+    /// The index in `lanes` of the node that the user has selected, if any.
     pub selected: Option<usize>,
     /// The ID of the message that the user is inspecting.
     pub looked: Option<u64>,
@@ -40,7 +41,7 @@ pub struct Lane {
     pub name: String,
     /// The start time and state of each interval in the node's history, oldest first.
     pub phases: Vec<(u64, Phase)>,
-    /// The node state to show as a symbol at the right end of the lane, if any.
+    /// The node state to show as a symbol at the right end of the node's timeline, if any.
     pub end: Option<State>,
 }
 
@@ -50,7 +51,7 @@ pub enum Phase {
     Up,
     /// The node is running and has the write whose propagation is being shown.
     Fresh,
-    /// The node is running, but it is unknown whether it has the displayed write.
+    /// The node is running, but it is unknown whether it has the write whose propagation is being shown.
     Unrecorded,
     Down,
     Left,
@@ -74,10 +75,11 @@ pub struct Message {
 /// The format of the labels on the diagram's time axis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Clock {
-    /// Labels show absolute times.
+    /// The time axis is labelled with absolute times.
     #[default]
     Reads,
-    /// Labels show times relative to the diagram's right edge, which is labelled "now" or "then".
+    /// The time axis is labelled with times relative to the diagram's right edge. That edge is labelled
+    /// "now", or "then" if it shows a past time.
     Ago {
         /// Whether the diagram's right edge shows a past time instead of the present.
         is_past: bool,
@@ -94,7 +96,7 @@ const CHAR_PX: f32 = 6.4;
 const NAME_PX: f32 = 16.0;
 /// Maximum vertical distance between the lanes of two nodes, in pixels.
 const GAP_MAX: f32 = 100.0;
-/// The fraction of a lost message's path that is drawn.
+/// The fraction of the line from sender to receiver that is drawn for a lost message.
 const LOST_AT: f32 = 0.55;
 /// If the diagram has more messages than this, those that cannot carry writes are drawn without arrowheads,
 /// to reduce clutter.
@@ -147,7 +149,8 @@ impl Diagram {
         self.top + self.lanes.len() as f32 * self.gap()
     }
 
-    /// Returns a message's visible segment and whether it has arrived, or `None` if it is out of view.
+    /// Returns the endpoints of the visible part of a message's line, and whether the message has arrived.
+    /// Returns `None` if the message is outside the displayed time range.
     fn way(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
         let known_us = message.sent_us.or(message.came_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
@@ -201,7 +204,8 @@ impl Diagram {
         layers
     }
 
-    /// Draws the time axis and the interval without data.
+    /// Returns the drawing layers for the time axis, and for the marker of the time range for which no data
+    /// is available.
     fn moments(&self, scale: Scale) -> Vec<Layer> {
         let (left, bottom) = (scale.left, self.bottom());
         let most = (scale.wide / MOMENT_PX).max(1.0) as u64;
@@ -209,8 +213,8 @@ impl Diagram {
         while self.window_us / step > most {
             step *= 2;
         }
-        // With relative labels, the axis ticks stay in place. With absolute labels, they are at multiples of
-        // `step` and scroll as time advances.
+        // If the axis shows relative times, its ticks are counted back from the right edge and so do not
+        // move. If it shows absolute times, its ticks are at multiples of `step` and scroll as time advances.
         let last_us = if self.clock == Clock::Reads { self.now_us / step * step } else { self.now_us };
         let (mut ticks, mut words) = (Vec::new(), Vec::new());
         for count in 0..=self.window_us / step {
@@ -332,7 +336,8 @@ impl Diagram {
         ]
     }
 
-    /// Draws node events, cluster-wide events and the symbols at the lane ends.
+    /// Returns the drawing layers for events on single nodes, for cluster-wide events such as partitions, and
+    /// for the state symbol at the right end of each node's timeline.
     fn happened(&self, scale: Scale) -> Vec<Layer> {
         let (left, right) = (scale.left, scale.right());
         let is_in = |at_us: u64| (left..=right).contains(&scale.x(at_us));
@@ -384,7 +389,7 @@ fn step_us(window_us: u64) -> u64 {
     round_step(window_us.div_ceil(6))
 }
 
-/// Formats a relative time label.
+/// Formats a label for the time axis that says how long ago a time was.
 fn ago(us: u64, is_past: bool) -> String {
     match us {
         0 if is_past => "then".to_owned(),

@@ -40,23 +40,23 @@ pub struct Layer {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Ink {
     Fill,
-    /// A solid outline of this width.
+    /// The shapes are outlined with a solid line of this width, in pixels.
     Stroke(f32),
-    /// A dashed outline of this width.
+    /// The shapes are outlined with a dashed line of this width, in pixels.
     Dashed(f32),
 }
 
-/// Shapes of one kind.
+/// A list of shapes of the same kind, such as circles or lines.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Shapes {
-    /// Circles of one radius.
+    /// Circles, given by their common radius and the centre of each.
     Circles(f32, Vec<Point>),
-    /// Diamonds with this half-width.
+    /// Diamonds, given by half of their common width and the centre of each.
     Diamonds(f32, Vec<Point>),
-    /// Diagonal crosses with this half-width.
+    /// Diagonal crosses, given by half of their common width and the centre of each.
     Crosses(f32, Vec<Point>),
     Lines(Vec<(Point, Point)>),
-    /// Arcs around a centre: radius, then start and end angle of each.
+    /// Circular arcs, given by their common centre, their common radius, and the start and end angle of each.
     Arcs(Point, f32, Vec<(f32, f32)>),
     /// A polyline.
     Path(Vec<Point>),
@@ -71,11 +71,11 @@ pub enum Shapes {
 /// Text alignment relative to an anchor point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Anchor {
-    /// The text starts at the point.
+    /// The text starts at its anchor point (left-aligned).
     Start,
-    /// The text is centred on the point.
+    /// The text is centred on its anchor point.
     Middle,
-    /// The text ends at the point.
+    /// The text ends at its anchor point (right-aligned).
     End,
 }
 
@@ -102,7 +102,7 @@ pub fn words(anchor: Anchor, words: Vec<(Point, String)>) -> Layer {
     layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(anchor, words))
 }
 
-/// Shortens a line by `room` at both ends, to clear the nodes.
+/// Shortens a line by `room` pixels at both ends, so that it does not overlap the nodes that it connects.
 pub fn trimmed((from, to): (Point, Point), room: f32) -> (Point, Point) {
     let trim = (room / from.distance(to).max(1.0)).min(0.45);
     (from.toward(to, trim), to.toward(from, trim))

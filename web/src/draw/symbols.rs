@@ -1,4 +1,5 @@
-//! Inline SVG symbols for legends, tables and cards, generated from the same layers as the canvas.
+//! Inline SVG symbols of nodes and messages, for legends, tables and cards. They are generated from the same
+//! drawing code as the canvas, so that they look identical.
 
 use super::layout::Point;
 use super::nodes::{Message, Node, State, WriteState, messages, nodes};
@@ -60,8 +61,9 @@ pub fn node_symbol(state: State, news: WriteState) -> Html {
 }
 
 pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
-    // Start the message far outside the symbol, because the length of its trail is proportional to the
-    // distance travelled. A lost message stops halfway, so its target is mirrored to put it in the centre.
+    // The legend symbol shows a message in flight, centred in a small square. Its sender is placed far to the
+    // left of the square, because the length of a message's trail is proportional to the distance travelled.
+    // A lost message stops halfway, so its receiver is placed equally far to the right.
     let from = Point::new(-70.0, SIDE / 2.0);
     let to = match (is_lost, is_payload) {
         (true, _) => SIDE - from.x,
@@ -72,7 +74,7 @@ pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
     sign(&messages([Message { from, to, part: 1.0, is_payload, is_lost }].into_iter(), 7.0, true))
 }
 
-/// Renders layers in a square of [`SIDE`] pixels.
+/// Renders drawing layers as a square SVG image whose sides are [`SIDE`] pixels long.
 fn sign(layers: &[Layer]) -> Html {
     let seen = layers.iter().filter(|layer| !layer.shapes.is_empty() && layer.color != Color::Ground);
     html! {

@@ -1,5 +1,6 @@
-//! The list of ways to display a cluster. To add a [`Form::Positions`] view to the Lab, Replay and Live
-//! sections, add an entry here and a layout function in the `figure` module.
+//! The list of views in which a cluster can be displayed, such as ring, tree or table. To add a view that
+//! draws nodes at computed positions ([`Form::Positions`]), add an entry here and a layout function in the
+//! `figure` module. The view then appears in the Lab, Replay and Live sections.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ViewKind {
@@ -27,7 +28,8 @@ pub enum ViewKind {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Form {
-    /// Each node has a position, computed by [`Figure::new`](super::figure::Figure::new).
+    /// The view draws each node at a position that is computed by
+    /// [`Figure::new`](super::figure::Figure::new).
     Positions,
     Lanes,
     Matrix,

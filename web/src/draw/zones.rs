@@ -1,5 +1,5 @@
-//! The layout that groups nodes by zone, in CSS pixels. Each zone is a disc that contains its nodes. Outliers
-//! are placed outside the disc.
+//! The layout that groups nodes by zone, in CSS pixels. Each zone is drawn as a disc that contains its nodes.
+//! Nodes that the caller lists as outliers are placed outside the disc.
 
 use super::layout::{Layout, Point, Shape};
 
@@ -14,14 +14,14 @@ const EDGE_PX: f32 = 28.0;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Zones {
-    /// The captions above and below each zone.
+    /// For each zone, the two captions that are drawn above and below its disc.
     pub titles: Vec<[String; 2]>,
     /// The zone of each node, as an index into `titles`.
     pub of_nodes: Vec<usize>,
     pub outliers: Vec<Outlier>,
 }
 
-/// A node outside of its zone's disc.
+/// A node that is drawn outside the disc that represents its zone, at a given angle and distance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outlier {
     pub node: usize,

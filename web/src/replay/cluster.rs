@@ -11,15 +11,17 @@ use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
-/// Maximum number of blocked (sender, receiver) pairs that are stored: enough for 100 nodes with 10,000 each.
-/// A limit is needed because one trace record can name any number of nodes, each of which adds two pairs.
+/// Maximum number of (sender, receiver) pairs with blocked traffic that are stored. This is enough for 100
+/// nodes that are each blocked from 10,000 peers. The limit bounds memory use: a single trace record can
+/// block any number of peers, and each peer adds one pair per direction.
 pub(super) const CUTS_MAX: usize = 1_000_000;
 
 /// The largest difference between the clocks of recorded nodes that is tolerated. It is about half a network
 /// round trip.
 pub(super) const CLOCKS_APART_US: u64 = 50_000;
 
-/// Assumed duration of a joining node's initial synchronisation.
+/// How long a node is assumed to need after joining or restarting to receive the cluster's existing data, in
+/// microseconds.
 const CATCHES_UP_US: u64 = 5_000_000;
 
 /// The nodes in a recording, and the properties of the recording that do not depend on the playback position.
@@ -33,13 +35,13 @@ pub(super) struct Roster {
     /// For each node, whether it joined the cluster after the recording began. This is set only for
     /// recordings of real nodes.
     pub(super) joins_later: Vec<bool>,
-    /// Whether all nodes know each other from the start.
+    /// Whether every node has the full member list at the start of the recording.
     pub(super) known: bool,
     /// Whether node starts and crashes are recorded. This is `false` for recordings of real nodes, which
     /// cannot record their own crash.
     pub(super) records_lifecycle: bool,
-    /// Whether the recording contains write requests. If it does not, every change that originates on a node
-    /// counts as a write.
+    /// Whether the recording contains a trace record for each client write request. If it does not, every key
+    /// change that a node did not receive from a peer counts as a write.
     pub(super) records_writes: bool,
 }
 
@@ -81,8 +83,8 @@ pub(super) struct Learned {
     /// The node that sent the write, or the receiving node itself if it made the write.
     pub(super) from: u32,
     pub(super) hops: u32,
-    /// Whether this entry was inferred from the order of other nodes' events. A matching trace record from
-    /// the node itself replaces it.
+    /// Whether the write's arrival on the node was inferred from other nodes' events instead of being
+    /// recorded. If the node's own trace record for the write is found later, it replaces the inferred data.
     is_presumed: bool,
 }
 
@@ -93,8 +95,8 @@ pub(super) struct TrackedWrite {
     pub(super) at_us: u64,
     pub(super) node: u32,
     pub(super) key: Key,
-    /// Whether the recording contains the original write. If it does not, `node` is the first node known to
-    /// have the write, and `at_us` is when that node forwarded it.
+    /// Whether the recording contains the event that created this write. If it does not, `node` is the first
+    /// node known to have the write, and `at_us` is when that node forwarded it.
     pub(super) is_recorded: bool,
     /// Whether the write is a delete or an update to a set. Such a write may leave a node's visible value
     /// unchanged, in which case that node records no event for it.
@@ -114,20 +116,23 @@ pub(super) struct NodeNow {
     pub(super) slow_us: u64,
     /// How far the node's clock is ahead, in microseconds; negative if it is behind.
     pub(super) ahead_us: i64,
-    /// The number of open connections to each peer. There are two if both nodes dialled each other.
+    /// The number of open connections from this node to each peer. A peer has two if both nodes dialled each
+    /// other.
     pub(super) links: Map<u32, u32>,
     /// For each peer, the time at which the rate limiter last blocked a message to it.
     pub(super) denied: Map<u32, u64>,
-    /// The time, kind and sender of each key's last visible change.
+    /// For each key on this node, the last change to its value: the time, the kind of value, and the peer
+    /// that sent the change, if any.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
-    /// The keys for which a write was requested but no change has been recorded yet, each with whether the
-    /// write is a delete. A write is tracked only once it visibly changes its key.
+    /// The keys that a client asked this node to write, but whose change has not been recorded yet. The value
+    /// is `true` for a delete. A write is added to the cluster's tracked writes only once it changes the
+    /// key's value.
     asked: Map<Key, bool>,
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
     beliefs: Map<u32, Status>,
-    /// The number of active members in `beliefs`.
+    /// The number of members that this node considers active, according to the statuses in `beliefs`.
     recorded_active: u32,
 }
 
@@ -144,8 +149,8 @@ pub(super) struct Cluster {
     /// Recent writes, oldest first.
     pub(super) writes: VecDeque<TrackedWrite>,
     writes_made: u64,
-    /// Whether writes may be missing from `writes`, because a change that matched no known write came from a
-    /// node without trace records.
+    /// Whether the list of tracked writes may be incomplete. This is set when a node receives a change that
+    /// matches no known write, from a peer whose events were not recorded.
     pub(super) may_miss_writes: bool,
     pub(super) totals: Totals,
     /// The number of delivered messages of the kinds that can carry writes.
@@ -225,8 +230,8 @@ impl Cluster {
         self.nodes.iter().map(of).sum::<usize>() + self.cuts.len() + learned
     }
 
-    /// Returns the number of blocked (sender, receiver) pairs that were not stored because `CUTS_MAX` was
-    /// reached.
+    /// Returns the number of (sender, receiver) pairs with blocked traffic that were not stored because the
+    /// limit `CUTS_MAX` was reached.
     pub(super) fn cuts_unkept(&self) -> u64 {
         self.cuts_unkept
     }
@@ -260,12 +265,14 @@ impl Cluster {
         cut_paths(self.cuts.iter().copied(), |from, to| self.cuts.contains(&(from, to)))
     }
 
-    /// Returns the nodes to which messages from `node` are blocked individually.
+    /// Returns the nodes that `node` cannot send to because of a fault on the link between the two. Network
+    /// partitions are not considered.
     pub(super) fn cut_from(&self, node: u32) -> impl Iterator<Item = u32> {
         self.cuts.range((node, 0)..=(node, u32::MAX)).map(|(_, to)| *to)
     }
 
-    /// Returns the nodes whose messages to `node` are blocked individually.
+    /// Returns the nodes that cannot send to `node` because of a fault on the link between the two. Network
+    /// partitions are not considered.
     pub(super) fn cut_to(&self, node: u32) -> impl Iterator<Item = u32> {
         (0..self.nodes.len() as u32).filter(move |from| self.cuts.contains(&(*from, node)))
     }
@@ -292,9 +299,10 @@ impl Cluster {
         let is_up = self.nodes[node as usize].state.is_up();
         let is_covered =
             (self.roster.records_lifecycle || write.is_recorded) && self.roster.covers(node, write.at_us);
-        // If the key changed again later, the node may have the write without having recorded it. A later
-        // change on this node may have included or superseded the write, and a later change on the writer may
-        // have undone it.
+        // A node records a write only if it changes the key's value, so a node can have a write without a
+        // trace record of it. This is possible if the key changed again after the write: a later change on
+        // this node may have included or superseded the write, and a later change on the writer may have
+        // undone it.
         let has_changed = |node: u32| {
             self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us)
         };
@@ -416,9 +424,10 @@ impl Cluster {
                 self.totals.bytes += u64::from(*bytes);
             }
             Event::Received { from, kind, bytes, .. } => {
-                // Receiving a message proves that a connection exists, so count one if none is known. The
-                // connection may be older than the recording, or a failed dial may have been mistaken for its
-                // closing.
+                // Receiving a message proves that the two nodes are connected, so count one connection if
+                // none is known. A connection can be unknown because it was opened before the recording
+                // began, or because the record of a failed dial was mistaken for the closing of this
+                // connection.
                 if let Some(from) = self.roster.index(from).filter(|_| *kind != MessageKind::Hello) {
                     now.links.or_insert_with(from, || 1);
                 }
@@ -473,9 +482,10 @@ impl Cluster {
         let before = node.beliefs.insert(of, status);
         node.recorded_active += u32::from(status.is_active());
         node.recorded_active -= u32::from(before.is_some_and(|before| before.is_active()));
-        // If one node marks a peer as down while another still considers the peer alive, the peer is
-        // partitioned and has not crashed. The opinion of a paused node is stale and is ignored. A node
-        // counts as paused if `who` suspects it but it does not suspect `who`.
+        // Decide whether the node `of` has crashed or is only partitioned. It has not crashed if another
+        // running node still considers it alive. Paused nodes are ignored, because their view is stale. A
+        // node is assumed to be paused if the observer `who` suspects it, but it does not suspect `who` in
+        // return.
         let misses = |who: u32, of: u32| {
             self.nodes[who as usize].beliefs.get(&of).is_some_and(|it| *it != Status::Alive)
         };
@@ -541,8 +551,8 @@ impl Cluster {
     /// `from` is known to have is marked as received by `node`. `before_us` is the time of the key's previous
     /// change on `node`.
     fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        // Treat a real node that has just restarted as unrecorded. It may have sent this message before the
-        // restart, and its trace records from that time are lost.
+        // If the sender is a real node that has just restarted, treat it as having no trace records. It may
+        // have sent this message before the restart, which discarded its records from that time.
         let is_recorded = self.roster.is_recorded(from, at_us)
             && (self.roster.records_lifecycle || !self.has_just_started(from, at_us));
         let mut writes = std::mem::take(&mut self.writes);
@@ -560,14 +570,15 @@ impl Cluster {
         }
         self.writes = writes;
         self.may_miss_writes |= !is_new && !is_recorded;
-        // Return early if the change cannot be an unknown write, because the code below scans all nodes. A
-        // node that has just started is catching up on old writes, so its changes do not indicate a new one.
+        // The remaining code detects writes that are missing from the recording. It scans all nodes, so
+        // return early if this change cannot be such a write. That includes changes on a node that has just
+        // started, because it is still receiving old writes.
         if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
             return;
         }
-        // Two more cases are not new writes. A lagging node may receive a write that is too old to be in
-        // `self.writes`. The change may also belong to a write that was recorded moments ago by a node whose
-        // clock is ahead.
+        // A change that matches no tracked write is still not a new write in two cases. First, a lagging node
+        // may receive a write that is too old to be in `self.writes`. Second, the change may belong to a
+        // write that was recorded moments ago by a node whose clock is ahead.
         let is_since = |us: u64| before_us.is_none_or(|before_us| before_us < us);
         let is_late = self.nodes.iter().any(|now| {
             now.keys.get(key).is_some_and(|(changed_us, _, from)| from.is_none() && is_since(*changed_us))
@@ -592,9 +603,9 @@ impl Cluster {
         (is_restarted || self.roster.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
     }
 
-    /// Marks further nodes as having `write`, to compensate for clock differences between real nodes. If a
-    /// node received a change of the key from `holder` just before `holder` is recorded as having the write,
-    /// that change is assumed to be this write.
+    /// Marks the nodes that received `write` from `holder` but whose trace records appear too early, because
+    /// the clocks of real nodes differ. If a node received a change of the write's key from `holder` just
+    /// before `holder` is recorded as having the write, that change is assumed to be this write.
     fn presume(&self, write: &mut TrackedWrite, holder: u32, at_us: u64) {
         if self.roster.records_lifecycle {
             return;

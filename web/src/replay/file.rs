@@ -6,14 +6,15 @@ use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use serde::de::{DeserializeSeed, Deserializer, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// Maximum file size. Several copies exist temporarily while a file is passed to the worker.
+/// Maximum size of a trace file, in bytes. The limit bounds memory use, because the file is copied several
+/// times on its way to the Web Worker.
 pub const BYTES_MAX: u64 = 64_000_000;
 
 /// Maximum number of trace records that are read from a file; the rest are skipped. Each record uses about
 /// 200 bytes of memory.
 pub const RECORDS_MAX: usize = 300_000;
 
-/// A file that starts with this many invalid lines is not a trace.
+/// If a file starts with this many invalid lines, it is rejected as not being a trace file.
 const FOREIGN_LINES: u64 = 100;
 
 /// Maximum number of unreadable lines in a file for which an individual error is reported.
@@ -43,11 +44,11 @@ pub struct Read {
     pub records: Vec<TraceRecord>,
     /// The number of unreadable lines.
     pub damaged: u64,
-    /// Errors for the first unreadable lines, with line numbers.
+    /// Error messages, with line numbers, for the first few lines of the file that could not be parsed.
     pub named: Vec<String>,
     /// Whether the file ends in the middle of a record.
     pub breaks_off: bool,
-    /// The number of records beyond [`RECORDS_MAX`].
+    /// The number of trace records that were skipped because the file has more than [`RECORDS_MAX`].
     pub beyond: u64,
 }
 
@@ -147,7 +148,8 @@ impl Read {
     }
 }
 
-/// Reads an array record by record, so that truncation or one bad record does not lose the rest.
+/// Deserialises a JSON array of trace records one at a time, so that the valid records are kept if the file
+/// is truncated or one record is invalid.
 struct List<'a>(&'a mut Read);
 
 impl<'de> DeserializeSeed<'de> for List<'_> {

@@ -77,7 +77,8 @@ impl Recording {
         asked.or_else(|| writes.back())
     }
 
-    /// Returns the messages that may have been in flight during the last `while_us`.
+    /// Returns the messages that may have been in flight during the `while_us` microseconds before the
+    /// playback position.
     fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
         let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.ways.longest_us));
         self.ways.sent_between(from_us, self.now_us)
@@ -106,8 +107,9 @@ impl Recording {
         };
         let informed = cluster.informed(write);
         let last_us = write.learned.values().map(|learned| learned.at_us).max();
-        // The completion time is valid only if the trace records of every receiver go back to the write. A
-        // node that has restarted since then may have first received the write before its records begin.
+        // Report when the write reached all nodes only if every receiver was already being recorded when the
+        // write was made. A node that has restarted since then has lost its earlier trace records, so it may
+        // have received the write earlier than its records show.
         let is_timed =
             || write.is_recorded && write.learned.keys().all(|node| self.roster.covers(*node, write.at_us));
         Spread {
@@ -357,7 +359,8 @@ fn flight(id: u64, way: &Transfer) -> Flight {
     }
 }
 
-/// Maximum number of messages searched for the one that delivered a write.
+/// Maximum number of recorded messages to search when looking for the message that delivered a write to a
+/// node.
 const WAYS_BACK_MAX: usize = 20_000;
 
 /// Returns the hops by which `write` travelled from its writer to `node`.
@@ -365,9 +368,9 @@ fn path(write: &TrackedWrite, node: u32, ways: &[Transfer]) -> Vec<Hop> {
     let mut path: Vec<Hop> = Vec::new();
     let mut to = node;
     while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
-        // Stop if the path loops, or if a sender appears to have received the write after forwarding it. That
-        // happens when a node lost its data and received the write again, because only the latest arrival is
-        // stored.
+        // Stop following the chain of senders if it loops, or if a sender appears to have received the write
+        // after forwarding it. Both can happen when a node lost its data and received the write again,
+        // because only the latest arrival on each node is stored.
         if path.iter().any(|hop| hop.to == to || hop.at_us + CLOCKS_APART_US < learned.at_us) {
             break;
         }

@@ -24,7 +24,8 @@ fn remembered(scenario: &Scenario, untold: u32, ahead_us: &[u64]) -> (Recording,
     (recording, sim)
 }
 
-/// Returns which running nodes have the latest write, in the recording and in the simulator.
+/// Returns which running nodes have the latest write, once according to the recording and once according to
+/// the simulator, for comparison.
 fn have_latest(recording: &mut Recording, sim: &Sim) -> (Vec<bool>, Vec<bool>) {
     let marks = recording.frame(&look(ViewRequest::Nothing)).marks;
     let has = |mark: &crate::lab::wire::protocol::Mark| mark.state.is_up() && mark.news == WriteState::Has;
@@ -102,7 +103,8 @@ fn clock_offsets_do_not_hide_received_writes() {
 fn partitioned_nodes_lack_write_of_crashed_node() {
     for seed in 1..=5 {
         let mut scenario = last_words(4, 1, 0, seed);
-        // Node 0 follows the writer, node 4, on the ring, so it receives the write directly.
+        // Node 0 is the successor of the writer, node 4, on the broadcast ring, so it receives the write
+        // directly from node 4.
         let cut = Act::Partition { groups: vec![vec![1, 2], vec![0, 3, 4]] };
         scenario.acts.insert(0, Timed { at_us: Duration::from_secs(1), act: cut });
         let (mut recording, sim) = remembered(&scenario, 4, &[]);

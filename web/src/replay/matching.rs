@@ -75,8 +75,9 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
             }
             _ => continue,
         };
-        // A handshake has no recorded receiver if its sender accepted the connection or dialled only an
-        // address.
+        // A handshake's send record names no receiver if the sender did not know the peer's name yet, because
+        // it accepted the connection or dialled only an address. Therefore also look for a send without a
+        // receiver.
         let to_nobody = (key.0, None, key.2, key.3);
         let keys = if was_dialled(record, records.get(at + 1)) { [to_nobody, key] } else { [key, to_nobody] };
         let sent = keys.iter().find_map(|key| newest(open.get_mut(key)?));
@@ -107,8 +108,9 @@ fn was_dialled(greeting: &TraceRecord, next: Option<&TraceRecord>) -> bool {
     })
 }
 
-/// Returns the most recent of the unmatched sends in `open`, but removes the oldest. This ensures that no
-/// later arrival is matched with a send time earlier than its true one.
+/// Picks the send record to match with an arrival from `open`, the unmatched sends of indistinguishable
+/// messages. Returns the newest send but removes the oldest, so that no later arrival is matched with a send
+/// time earlier than its true one.
 fn newest(open: &mut VecDeque<Transfer>) -> Option<Transfer> {
     let newest = open.back().copied();
     open.pop_front();
@@ -116,7 +118,8 @@ fn newest(open: &mut VecDeque<Transfer>) -> Option<Transfer> {
 }
 
 impl Transfers {
-    /// Returns the messages sent in the inclusive range, with their indices.
+    /// Returns the messages sent between `from_us` and `to_us` inclusive, each with its index in the list of
+    /// all matched messages.
     pub(super) fn sent_between(&self, from_us: u64, to_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
         let first = self.ways.partition_point(|way| way.sent_us < from_us);
         let ways = self.ways[first..].iter().take_while(move |way| way.sent_us <= to_us);

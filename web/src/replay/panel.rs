@@ -11,7 +11,7 @@ use yew::prelude::*;
 /// The `id` of the file input.
 const FILE_ID: &str = "trace-file";
 
-/// Renders the Open button, as the primary action if `is_first` is set.
+/// Renders the button that opens a trace file. It is styled as the primary action if `is_first` is set.
 fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
     let on_file = on_file.clone();
     let onchange = Callback::from(move |event: Event| {
@@ -117,7 +117,7 @@ pub fn in_words(recorded: &Recorded) -> String {
         "{} · {nodes} · {} events · {}",
         recorded.name,
         group(recorded.records),
-        // Keep the unit on the same line as the number.
+        // Use a non-breaking space, so that the number of seconds and its unit stay on one line.
         seconds(recorded.span_us).replace(' ', "\u{a0}")
     )
 }

@@ -34,8 +34,9 @@ const RUN_US_MAX: u64 = 30 * 24 * 3_600_000_000;
 /// The length of a gossip round that is assumed if no node recorded two rounds.
 const ROUND_US: u64 = 1_000_000;
 
-/// The time margin for deciding whether a node joined during a recording. A node did not join if the
-/// recording mentions it at least this long before a peer reports it as a new member.
+/// The threshold for deciding whether a node joined the cluster during a recording, in microseconds. When a
+/// peer reports a node as a new member, the node counts as having just joined only if the recording first
+/// mentions it less than this long before.
 const NEW_US: u64 = 1_000_000;
 
 /// If a recording of real nodes is longer than this, playback starts just before its last write.
@@ -62,7 +63,7 @@ pub struct Recording {
     /// the cluster state.
     snapshots: Vec<(usize, usize, Cluster)>,
     snapshots_weight_max: usize,
-    /// The number of records between snapshots.
+    /// The number of trace records between two snapshots of the cluster state.
     spacing: usize,
     pub(super) cluster: Cluster,
     /// The number of trace records applied so far, which is also the index of the next record.
@@ -182,7 +183,7 @@ impl Recording {
         self.now_us = self.now_us.max(to_us.min(self.end_us()));
     }
 
-    /// Applies the next record.
+    /// Advances playback by one trace record.
     pub fn step(&mut self) {
         if let Some(next_us) = self.next_us() {
             self.now_us = next_us;
@@ -190,7 +191,7 @@ impl Recording {
         }
     }
 
-    /// Undoes the last record.
+    /// Moves playback back by one trace record.
     pub fn step_back(&mut self) {
         let Some(to) = self.at.checked_sub(1) else { return };
         self.go_back(to);
@@ -198,7 +199,7 @@ impl Recording {
         self.turn();
     }
 
-    /// Seeks forwards or backwards.
+    /// Moves the playback position forwards or backwards to the given time.
     pub fn seek(&mut self, to_us: u64) {
         let to_us = to_us.min(self.end_us());
         if to_us >= self.now_us {
@@ -209,12 +210,12 @@ impl Recording {
         self.turn();
     }
 
-    /// Returns the records not yet applied.
+    /// Returns the trace records after the playback position.
     pub(super) fn ahead(&self) -> &[TraceRecord] {
         &self.records[self.at..]
     }
 
-    /// Returns the records applied since the last call.
+    /// Returns the trace records that playback has passed since the previous call, for the UI's event list.
     pub(super) fn take_records(&mut self) -> Vec<TraceRecord> {
         let records = self.records[self.sent_records.min(self.at)..self.at].to_vec();
         self.sent_records = self.at;
@@ -235,9 +236,9 @@ impl Recording {
         }
     }
 
-    /// Updates the UI's event list after playback has moved backwards. The UI then discards all events
-    /// from the current microsecond onwards, and the events already applied in that microsecond are sent
-    /// again.
+    /// Arranges for the UI's event list to be corrected after playback has moved backwards. The UI will
+    /// discard all events at or after the new playback time. Events at exactly that time that playback has
+    /// already passed are then sent to the UI again.
     fn turn(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
         self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
@@ -318,8 +319,9 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
                 | Event::Throttled { to: peer, .. } => _ = name(&Some(peer.clone())),
                 Event::Member { id, was, .. } => {
                     let first_us = name(&Some(id.clone()));
-                    // The member joined during the recording if a node that had been recorded for a while
-                    // sees it for the first time, and no much earlier record mentions it.
+                    // Decide whether this member joined the cluster during the recording. It did if the
+                    // observing node sees it for the first time, the observer has been recorded for longer
+                    // than `NEW_US`, and the member was first mentioned less than `NEW_US` ago.
                     if was.is_none() && observer_us + NEW_US < at_us && first_us + NEW_US > at_us {
                         newcomers.push(id);
                     }
@@ -480,8 +482,8 @@ fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> 
             Operation::Write { node, key: key.as_str().to_owned(), value: what.clone() }
         }
         (TraceEvent::CutOneWay(to), Some(from)) => Operation::CutOneWay { from, to: roster.index(to)? },
-        // A partition has one trace record per group of nodes, and none of them says which group was split
-        // off. The node list is therefore left empty.
+        // A partition has one trace record per group of nodes, and no record says which group was split off
+        // from the rest. The partition operation is therefore created with an empty list of nodes.
         (TraceEvent::Cut(_), _) => Operation::Cut(Vec::new()),
         (TraceEvent::Node(Event::Stopped), Some(node)) => Operation::Leave(node),
         (TraceEvent::Healed, _) => Operation::Heal,

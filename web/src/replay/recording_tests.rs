@@ -89,7 +89,8 @@ fn missing_write_is_explained_from_records() {
     assert!(cut.next.contains("before the recording ends"), "{cut:?}");
     assert!(why(&mut recording, 7).is_some_and(|why| why.because.contains("not running")));
     assert_eq!(why(&mut recording, 2), None, "the node has the write");
-    // Before the write has spread, the records show when it will arrive.
+    // Seek to a time before the write has reached all nodes. The later trace records then show when it will
+    // arrive.
     recording.seek(2_500_000);
     let waits = (2..5).find_map(|node| why(&mut recording, node)).expect("the write is still propagating");
     assert!(waits.next.contains("changes at"), "{waits:?}");
@@ -222,8 +223,9 @@ fn in_flight_messages_match_simulator() {
             .map(|flight| (flight.from.into(), flight.to.into(), flight.sent_us))
             .filter(|flight| there.contains(flight) || !greeting(flight.0, flight.1))
             .collect();
-        // The recording may show fewer messages than the simulator. It already knows which ones will be lost
-        // later, at the receiver or when their connection closes.
+        // The recording may show fewer messages in flight than the simulator. Unlike the simulator, the
+        // recording already knows which messages will be lost later, at the receiver or when their connection
+        // closes.
         assert!(here.is_subset(&there), "at {ms} ms: {here:?} and {there:?}");
         seen += here.len();
     }
@@ -307,8 +309,8 @@ fn state_is_independent_of_seek_order() {
             || ReportOptions { node: Some(3), ..look(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
-        // The two recordings took different routes to this time and so return different event lists. Compare
-        // only the last event.
+        // The two recordings reached this playback position by different sequences of seeks, so they return
+        // different event lists. Compare only the last event.
         let lines = [&mut one, &mut other].map(|frame| {
             std::mem::take(&mut frame.text.as_mut().expect("the data was requested").lines).last().cloned()
         });

@@ -22,7 +22,7 @@ impl Player {
         Self { clock: Box::new(clock), recording: None }
     }
 
-    /// Executes an encoded command and returns the encoded report.
+    /// Executes a serialised playback command from the UI and returns the serialised response.
     pub fn respond(&mut self, bytes: &[u8]) -> Vec<u8> {
         protocol::respond(bytes, |command| self.execute(command))
     }

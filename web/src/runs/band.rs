@@ -25,7 +25,8 @@ pub struct Band {
 /// The number of simulation runs from which the percentiles are computed. This is enough to make them stable.
 pub const RUNS: u64 = 100;
 
-/// The number of time steps at which the percentiles are computed. This is finer than the chart can display.
+/// The number of points in time at which the percentile curves are computed. This is more than the chart can
+/// resolve.
 const POINTS: u64 = 160;
 
 const PARTS: [f64; 3] = [0.05, 0.5, 0.95];
@@ -52,7 +53,8 @@ fn covered_at(outcome: &Outcome, at_us: u64) -> f32 {
     after.checked_sub(1).map_or(0.0, |step| outcome.steps[step].1)
 }
 
-/// Returns the time at which the fraction of nodes with the write last changed, and its final value.
+/// Returns the time at which the fraction of nodes that have the write last changed, together with the final
+/// fraction.
 fn end(outcome: &Outcome) -> (u64, f32) {
     outcome.steps.last().copied().unwrap_or_default()
 }

@@ -26,7 +26,8 @@ pub struct Progress {
     /// The most recent progress report from the simulation worker.
     pub frame: Frame,
     series: Series,
-    /// The outcome at the time when the write reached all nodes. Traffic after that time is ignored.
+    /// The simulation run's result, captured when the write reached all nodes so that later traffic is not
+    /// counted; `None` until then.
     complete: Option<Outcome>,
 }
 
@@ -45,8 +46,8 @@ impl Progress {
             && self.frame.spread.since_us >= Some(write_us)
             && let Some(complete_us) = self.frame.spread.complete_us
         {
-            // The simulator takes a sample whenever a node receives the write. Find the sample for the last
-            // node.
+            // The simulator samples its statistics whenever a node receives the write. Find the sample that
+            // was taken when the last node received it.
             let samples = self.series.samples();
             let last = samples.iter().position(|it| it.at_us >= complete_us && it.informed == it.up);
             self.complete = last.map(|last| outcome(&self.frame.spread, &samples[..=last]));
@@ -58,7 +59,7 @@ impl Progress {
         self.complete.is_some()
     }
 
-    /// Returns the outcome so far.
+    /// Returns the result of the simulation run, based on the progress reports received so far.
     pub fn outcome(&self, seed: u64) -> Outcome {
         let now = || outcome(&self.frame.spread, self.series.samples());
         Outcome { seed, ..self.complete.clone().unwrap_or_else(now) }
@@ -83,13 +84,13 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     }
     let took_us = spread.complete_us.map(|at_us| at_us.saturating_sub(since_us));
     if let Some(took_us) = took_us {
-        // End the curve at the exact completion time, because the sample for that time may have been dropped
-        // to limit the number of samples.
+        // Add the curve's final point, at which all nodes have the write, explicitly. The simulator limits
+        // the number of samples, so it may have dropped the sample for that time.
         steps.retain(|(at_us, _)| *at_us < took_us);
         steps.push((took_us, 1.0));
     }
-    // Count bytes only until the last node received the write, which is the first sample with the final
-    // number of informed nodes.
+    // Count bytes only until the last node received the write. That time is given by the first sample in
+    // which the number of nodes with the write has its final value.
     let last = after + samples[after..].partition_point(|sample| sample.informed < informed);
     let bytes = bytes(samples.get(last)).saturating_sub(bytes(samples.get(before.min(after))));
     Outcome { seed: 0, steps, took_us, missed, up, bytes }

@@ -23,8 +23,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Creates a plan that measures a single write. Only the first write in `script` is kept. If there is
-    /// none, a write on node 0 is added.
+    /// Creates a simulation plan that measures how one write propagates. All writes in `script` except the
+    /// first are removed. If `script` has no write, a write on node 0 is added.
     pub fn new(scenario: &Scenario, script: &[(u64, Operation)]) -> Self {
         let mut script = script.to_vec();
         sort_by(&mut script, |(a, _), (b, _)| a.cmp(b));
@@ -48,7 +48,7 @@ impl Plan {
         writes.map(|(at_us, _)| *at_us).max().unwrap_or(0)
     }
 
-    /// Returns the scenario and script for `seed`.
+    /// Returns the cluster scenario and the timed actions for one simulation run with the random seed `seed`.
     pub fn run(&self, seed: u64) -> (Scenario, Vec<(u64, Operation)>) {
         (Scenario { seed, ..self.scenario.clone() }, self.script.clone())
     }

@@ -45,12 +45,12 @@ impl Queue {
         true
     }
 
-    /// Returns a plan's outcomes, one per completed seed.
+    /// Returns the results of a simulation plan, one for each random seed whose run has finished.
     pub fn outcomes(&self, plan: usize) -> &[Outcome] {
         self.outcomes.get(plan).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the completed and total numbers of runs.
+    /// Returns the number of finished simulation runs and the total number of scheduled runs.
     pub fn progress(&self) -> (u64, u64) {
         let done = self.outcomes.iter().map(|outcomes| outcomes.len() as u64).sum();
         (done, self.plans.len() as u64 * self.seeds)
@@ -61,12 +61,13 @@ impl Queue {
         done >= all
     }
 
-    /// Requeues the runs in progress after the workers were terminated.
+    /// Puts the unfinished simulation runs back in the queue. Call this after the workers have been
+    /// terminated.
     pub fn lose_workers(&mut self) {
         self.slots.clear();
     }
 
-    /// Returns the next commands for idle workers.
+    /// Returns the next simulation command to send to each idle worker.
     pub fn next(&mut self, workers: usize) -> Vec<(usize, Command)> {
         self.slots.resize_with(workers, Slot::default);
         let mut commands = Vec::new();
@@ -101,8 +102,8 @@ impl Queue {
         commands
     }
 
-    /// Returns the next plan and seed to simulate. Every plan runs with one seed before any plan starts the
-    /// next seed, so that all plans have preliminary results early.
+    /// Returns the next simulation run to start, as a plan index and a random seed. Every plan runs with one
+    /// seed before any plan starts the next seed, so that all plans have preliminary results early.
     fn draw(&self) -> Option<Job> {
         let is_done = |(plan, seed): Job| self.outcomes[plan].iter().any(|outcome| outcome.seed == seed);
         let is_new = |job: &Job| !is_done(*job) && !self.slots.iter().any(|slot| slot.job == Some(*job));

@@ -1,5 +1,6 @@
-//! The seed sweep: a component that repeats the Lab's simulation with many random seeds. It finds the worst
-//! seed, and computes percentiles for the chart of how many nodes have a write.
+//! A component that repeats the Lab's current simulation with many random seeds in the background. It finds
+//! the seed for which a write propagates worst, and computes percentiles for the chart of how many nodes have
+//! the write.
 
 use super::band::{Band, RUNS, band};
 use super::plan::Plan;
@@ -127,7 +128,7 @@ impl Sweep {
         }
     }
 
-    /// Recomputes the percentiles after a simulation run has finished.
+    /// Recomputes the chart's percentiles of write propagation after a simulation run has finished.
     fn update_band(&mut self, ctx: &Context<Self>) {
         let (done, all) = self.workers.queue().progress();
         self.band = band(self.workers.queue().outcomes(0)).map(Rc::new);

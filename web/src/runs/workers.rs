@@ -7,7 +7,7 @@ use crate::browser::{Background, Job};
 use crate::lab::wire::protocol::{self, Report};
 use yew::Callback;
 
-/// A worker's index and its report or error.
+/// A message from a Web Worker: the worker's index in the pool, and its progress report or error.
 pub type WorkerEvent = (usize, Result<Vec<u8>, String>);
 
 /// A pool of Web Workers and the queue of simulation runs that they execute.
@@ -84,7 +84,7 @@ impl Workers {
         event
     }
 
-    /// Terminates all workers and requeues their runs.
+    /// Terminates all workers and puts their unfinished simulation runs back in the queue.
     pub fn end(&mut self) {
         self.all.clear();
         self.queue.lose_workers();

@@ -1,11 +1,11 @@
-//! Exports charts and tables as CSV. Only addresses can need quoting: node names cannot contain commas, and
-//! no other user-supplied text is exported.
+//! Exports charts and tables as CSV. Network addresses are the only values that may need CSV quoting: node
+//! names cannot contain commas, and no other user-supplied text is exported.
 
 use crate::lab::wire::protocol::Sample;
 use crate::live::model::rates::Rates;
 use crate::ui::RowField;
 
-/// Exports the chart data, one row per sample.
+/// Formats the data of the write propagation chart as CSV, with one row per sample.
 pub fn curve(samples: &[Sample]) -> String {
     let mut text =
         "time_s,informed,up,messages,messages_with_state,bytes,messages_with_state_arrived\n".to_owned();
@@ -22,7 +22,7 @@ pub(crate) fn seconds(at_us: u64) -> String {
     format!("{}.{:06}", at_us / 1_000_000, at_us % 1_000_000)
 }
 
-/// Exports a table. Unknown values are empty.
+/// Formats `rows` as CSV, with one column for each of `fields`. Unknown values are left empty.
 pub fn table<R>(fields: &[RowField<R>], rows: &[R]) -> String {
     let line =
         |of: &dyn Fn(&RowField<R>) -> String| fields.iter().map(of).collect::<Vec<_>>().join(",") + "\n";
@@ -30,8 +30,8 @@ pub fn table<R>(fields: &[RowField<R>], rows: &[R]) -> String {
     line(&|field| field.name.to_owned()) + &lines.collect::<String>()
 }
 
-/// Exports a live node's traffic, one row per second, ending at the Unix time `newest`. Rows for unobserved
-/// seconds contain only the time.
+/// Formats a live node's traffic rates as CSV, with one row per second. The last row is for the Unix time
+/// `newest`. A row contains only the time if no data was received for that second.
 pub fn traffic(seconds: impl ExactSizeIterator<Item = Option<Rates>>, newest: u64) -> String {
     let mut text =
         "second,sent_messages,received_messages,sent_bytes,received_bytes,throttled,tokens\n".to_owned();

@@ -27,7 +27,7 @@ pub enum Export {
     Scenario,
 }
 
-/// A user action in the dialog.
+/// A user action in the share dialog.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Intent {
     Open,
@@ -46,7 +46,7 @@ pub struct Copied {
     pub done: bool,
 }
 
-/// Renders a copyable field and the result of copying it.
+/// Renders a read-only text field with a Copy button, and shows whether copying to the clipboard succeeded.
 pub fn field(
     id: &'static str,
     label: &'static str,
@@ -81,7 +81,7 @@ pub fn field(
     }
 }
 
-/// Renders a section with a heading, a hint and controls.
+/// Renders one section of a share dialog, with a heading, a hint and the controls in `body`.
 pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
     html! { <section class="share-part" aria-label={title}><h3>{ title }</h3><p class="field-hint">{ hint }</p>{ body }</section> }
 }
@@ -90,7 +90,8 @@ pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
 /// is unavailable.
 pub type Offer = (Export, &'static str, &'static str, Option<&'static str>);
 
-/// Renders the download buttons. `unsaved` is the error from the last download.
+/// Renders the share dialog's download buttons. `unsaved` is the error message to show if the last download
+/// failed.
 pub fn offers(offers: &[Offer], unsaved: Option<&AttrValue>, on: &Callback<Intent>) -> Html {
     let buttons = offers.iter().map(|&(export, label, testid, why_not)| {
         html! {

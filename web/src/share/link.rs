@@ -10,8 +10,8 @@ use crate::route;
 use rumormill_sim::scenario::ACTS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// The format version. Increment it when the encoding of [`Recipe`] or [`Operation`] changes; a test with a
-/// fixed link detects this.
+/// The version of the link format. Increment it when the encoding of [`Recipe`] or [`Operation`] changes. A
+/// test that decodes a hard-coded link fails on such a change.
 pub const VERSION: u32 = 2;
 
 /// Maximum practical link length. Mail and chat clients wrap longer links, and servers reject headers above 8
@@ -24,10 +24,12 @@ const RECIPE_BYTES_MAX: usize = 100_000;
 /// Maximum size of a simulation's actions in a link, in bytes before compression.
 const ACTS_BYTES_MAX: usize = 1_000_000;
 
-/// The latest time that a link can refer to. Opening a link simulates up to that time.
+/// The latest simulated time that a link can refer to, in microseconds. It is limited because opening a link
+/// runs the simulation up to that time.
 pub const AT_US_MAX: u64 = 3_600_000_000;
 
-/// The text that precedes the link's query in a comment of a saved scenario file.
+/// The text that marks the start of a simulation link in the comments of a saved scenario file. The link's
+/// URL query follows it.
 const IN_FILE: &str = "#/lab?";
 
 /// The names of the URL query parameters that encode a shared simulation run.
@@ -49,7 +51,8 @@ pub struct Recipe {
 pub struct Shared {
     /// The cluster settings with which the simulation starts.
     pub recipe: Recipe,
-    /// Actions and their times, in microseconds from the start.
+    /// The simulation's actions, such as writes and faults, each with its time in microseconds from the
+    /// start.
     pub acts: Vec<(u64, Operation)>,
     /// The simulated time at which the link opens, in microseconds.
     pub at_us: u64,
@@ -152,8 +155,8 @@ fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     if read_at_us.is_none() && lost.is_empty() {
         lost.push("The link's time exceeds the limit of one hour, so the run opens at the start.");
     }
-    // If the actions were lost, open the simulation at its start. At the link's time it would show a
-    // different state from the one that was shared.
+    // If the link's actions could not be decoded, open the simulation at time 0. Without the actions, the
+    // state at the link's time would differ from the state that was shared.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
     let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us };
     Ok(Opened { shared, lost: lost.join(" ") })
@@ -287,7 +290,7 @@ mod tests {
         );
         most.acts.push((9_500_000, Operation::Heal));
         assert!(refusal(&most).starts_with("The run has 10,001 actions"));
-        // A partition of half of 1,000 nodes takes about 900 bytes.
+        // Each of these actions, which partitions 500 of 1,000 nodes from the rest, takes about 900 bytes.
         let cuts = |count| vec![(9_500_000, Operation::Cut((500..1_000).collect())); count];
         most.acts = cuts(900);
         assert!(

@@ -1,4 +1,4 @@
-//! Sharing of Lab runs: links, file exports and the share dialog.
+//! Lets the user share a simulation from the Lab, as a link or as exported files. Includes the share dialog.
 
 pub mod packed;
 pub mod link;

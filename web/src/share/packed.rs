@@ -1,5 +1,5 @@
-//! Compressed, checksummed, URL-safe encoding. The checksum keeps a truncated or altered link from opening as
-//! a different run.
+//! Encodes values for links as compressed, URL-safe text with a checksum. The checksum prevents a truncated
+//! or altered link from opening a different simulation than the one that was shared.
 
 use crc::{CRC_32_ISCSI, Crc, NoTable};
 use data_encoding::BASE64URL_NOPAD;

@@ -5,18 +5,20 @@
 use super::link::{self, Opened};
 use serde_json::Value;
 
-/// The prefix of the checksum line.
+/// The start of the comment line that stores the checksum in a saved scenario file. The checksum is used to
+/// detect edits.
 const SUM: &str = "# Checksum of the scenario: ";
 
-/// The scenario fields that are compared with the file's link to detect edits. This is needed for files from
-/// version 0.1.0, which have no checksum.
+/// The scenario fields that are checked to detect edits in a scenario file from version 0.1.0, which has no
+/// checksum. Their values are compared with those encoded in the Lab link in the file's comments.
 const PARTS: [&str; 4] = ["nodes", "seed", "network", "tuning"];
 
-/// The scenario was edited after the Lab saved it.
+/// The error returned if a scenario file was edited after the Lab saved it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Changed;
 
-/// Returns the file contents: comments, checksum and scenario.
+/// Returns the contents of a scenario file: `comments`, a comment line with the checksum of `scenario`, and
+/// then `scenario` itself.
 pub fn write(comments: &str, scenario: &str) -> String {
     format!("{comments}{SUM}{:08x}\n{scenario}", sum(scenario))
 }
@@ -40,8 +42,8 @@ fn sum(text: &str) -> u32 {
 }
 
 fn has_parts(text: &str, query: &str) -> bool {
-    // Treat the file as unedited if its link is invalid. The error in the link is reported when the link is
-    // opened.
+    // If the Lab link in the file's comments is invalid, there is nothing to compare the scenario with, so
+    // treat the file as unedited. The invalid link is reported later, when it is opened.
     let Some(Ok(Opened { shared, .. })) = link::read(query) else { return true };
     let Ok(scenario) = shared.recipe.setup.scenario() else { return true };
     let scenario = serde_json::to_value(scenario).expect("scenarios are serialisable");

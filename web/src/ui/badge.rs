@@ -1,9 +1,10 @@
-//! Badges, and the bar that says whether the displayed data comes from a simulation, a live cluster or a
-//! recording.
+//! Badges (small coloured labels), and the status bar that shows whether the displayed data comes from a
+//! simulation, a live cluster or a recording.
 
 use yew::prelude::*;
 
-/// The severity that an element conveys.
+/// The kind of status that a badge or other UI element shows, such as good, warning or bad. It determines the
+/// element's colour.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
     Good,
@@ -38,7 +39,7 @@ pub struct BadgeProps {
     pub title: Option<AttrValue>,
 }
 
-/// A short upper-case label or number.
+/// A small coloured label that shows a short upper-case text or a number.
 #[component]
 pub fn Badge(props: &BadgeProps) -> Html {
     html! {
@@ -53,15 +54,16 @@ pub struct SourceBarProps {
     pub badge: AttrValue,
     /// A one-line summary of the displayed simulation, cluster or recording.
     pub facts: AttrValue,
-    /// The status text.
+    /// A short text that describes the current state of the displayed simulation, cluster or recording.
     pub status: AttrValue,
     pub tone: Tone,
-    /// Controls shown at the right end of the bar.
+    /// Buttons or other controls that `SourceBar` shows at its right end, after the status text.
     #[prop_or_default]
     pub children: Html,
 }
 
-/// Shows the data source's badge, summary and status.
+/// A status bar that shows where the displayed data comes from (simulation, live cluster or recording), with
+/// a one-line summary and a status text.
 #[component]
 pub fn SourceBar(props: &SourceBarProps) -> Html {
     html! {

@@ -33,7 +33,8 @@ pub struct ButtonProps {
     pub pressed: Option<bool>,
     #[prop_or_default]
     pub disabled: bool,
-    /// Whether the button is temporarily inactive. Unlike a disabled button, it keeps the focus.
+    /// Whether the button is temporarily inactive. Unlike a disabled button, an inactive button keeps the
+    /// keyboard focus.
     #[prop_or_default]
     pub idle: bool,
     /// Tooltip text.

@@ -13,20 +13,20 @@ pub enum Topic {
     Change,
     /// A node's membership status changed, either in reality or as seen by a peer.
     Member,
-    /// A crash, a partition or its healing.
+    /// A fault was injected or removed, such as a node crash, a pause or a network partition.
     Fault,
     Loss,
-    /// The rate limiter denied a send.
+    /// The rate limiter prevented a node from sending a message.
     Limit,
     /// A message was sent or received.
     Message,
-    /// A link was opened or closed.
+    /// A connection between two nodes was opened or closed.
     Link,
     Round,
 }
 
 impl Topic {
-    /// All topics, most important first.
+    /// All event categories, most important first.
     pub const ALL: [Self; 8] = [
         Self::Change,
         Self::Member,
@@ -61,7 +61,8 @@ impl Topic {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// The position of this event in the simulation or recording; 0 until the main thread assigns it.
+    /// The sequence number of this event within the simulation or recording. It is 0 until the UI thread
+    /// receives the event from the Web Worker and numbers it.
     pub number: u64,
     /// The time in microseconds.
     pub at_us: u64,
@@ -84,16 +85,16 @@ const LEARNED_US: u64 = 1_000_000;
 /// Returns up to `count` entries for the event list, newest first. Identical events on several nodes are
 /// merged into the earliest entry, which then shows how many there were.
 pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
-    // Maps an event's text, without the node name, to the time of its latest occurrence, its repeat count and
-    // its index in `kept`.
+    // Tracks the events that later ones can be merged into. The key is an event's text without the node name.
+    // The value is the time of its latest occurrence, the number of repeats, and its index in `kept`.
     let mut told: Map<&str, (u64, u32, usize)> = Map::new();
     let mut kept: Vec<(&Line, u32)> = Vec::new();
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
         if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
-            // This is a new write to the key, so its arrivals must not be merged with those of earlier
-            // writes.
+            // This event is a new write to `key`. Forget the "received" events of earlier writes to that key,
+            // so that the new write's "received" events are not merged into them.
             told.retain(|done, _| !done.ends_with(key));
         }
         let node = line.node.as_ref().filter(|_| is_common);
@@ -116,7 +117,8 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
     }
     let words = |(line, others): (&Line, u32)| match others {
         0 => line.clone(),
-        // The text says "at least" because some of the similar events may no longer be stored.
+        // The number of merged events is shown as "at least", because older events may already have been
+        // discarded.
         _ => Line { text: format!("{} · at least {others} similar", line.text), ..line.clone() },
     };
     kept.into_iter().rev().take(count).map(words).collect()
@@ -141,7 +143,7 @@ pub enum FilterEdit {
 }
 
 impl Filter {
-    /// Creates a filter that shows exactly these topics.
+    /// Creates an event filter that shows only the given categories of events.
     #[cfg(test)]
     pub fn showing(topics: &[Topic]) -> Self {
         let toggled = Topic::ALL.into_iter().filter(|topic| topic.is_highlight() != topics.contains(topic));
@@ -278,8 +280,8 @@ fn node_event(who: &str, event: &Event) -> String {
             format!("{who} {how} {peer}")
         }
         Event::LinkDown { peer: Some(peer), code, reason } => {
-            // Two nodes can have two connections, so the text does not claim that the nodes are now
-            // disconnected.
+            // Two nodes can have two connections to each other. The event text therefore says only that one
+            // connection closed, not that the nodes are disconnected.
             let how = if code.is_some() { "closed" } else { "failed" };
             format!("{who}: connection with {peer} {how}: {reason}")
         }
@@ -332,7 +334,8 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
     }
 }
 
-/// Returns the sender and number of the record's message. Handshakes have no number.
+/// Returns the sender and sequence number of the message that a trace record is about. Returns `None` for
+/// other records, and for handshakes, which have no sequence number.
 fn message(record: &TraceRecord) -> Option<(NodeId, u64)> {
     let (from, number) = match &record.event {
         TraceEvent::Node(Event::Sent { number, .. }) | TraceEvent::Lost { number, .. } => {
@@ -365,7 +368,7 @@ fn other(event: &TraceEvent) -> Option<NodeId> {
     }
 }
 
-/// Lists the first four names and counts the rest.
+/// Formats a list of names, showing the first four and the number of remaining ones.
 fn few(nodes: &[NodeId]) -> String {
     let names: Vec<&str> = nodes.iter().take(4).map(NodeId::as_str).collect();
     match nodes.len() {

@@ -10,21 +10,22 @@ pub const SHOWN_MAX: usize = 120;
 
 #[derive(Debug)]
 pub struct EventList<'a> {
-    /// Prefix for each `id` and `data-testid`.
+    /// A prefix for the `id` and `data-testid` attributes of the event list's elements.
     pub prefix: &'static str,
     pub filter: &'a Filter,
     pub on_filter: Callback<FilterEdit>,
     /// The event categories for which a filter button is shown.
     pub topics: &'a [Topic],
-    /// A [`switch`] that selects which nodes' events are listed.
+    /// A control, created by [`switch`], with which the user selects which nodes' events are listed.
     pub scope: Html,
-    /// Buttons next to the heading.
+    /// Buttons to show next to the event list's heading.
     pub actions: Html,
     /// Content shown between the filter buttons and the list of events.
     pub notes: Html,
-    /// Rows created by [`row`].
+    /// The events to display, each rendered by [`row`].
     pub rows: Vec<Html>,
-    /// The title and hint to show if the list is empty for a reason other than the filter.
+    /// The title and hint of the placeholder that is shown if there are no events. They are not used if the
+    /// list is empty only because of the user's filter.
     pub empty: Option<(&'static str, &'static str)>,
 }
 
@@ -67,7 +68,8 @@ pub fn switch(
     html! { <button type="button" class="switch" aria-pressed={is_on.to_string()} {title} data-testid={testid} {onclick}>{ label }</button> }
 }
 
-/// Renders one event. `kind` selects the colour, and `inspect` opens the related message.
+/// Renders one row of the event list. `kind` selects its colour. If `inspect` is given, the text is a button
+/// that calls `inspect` to show the details of the message that the event is about.
 pub fn row(
     key: u64,
     kind: &'static str,

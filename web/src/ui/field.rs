@@ -49,7 +49,7 @@ pub struct TextFieldProps {
     /// Whether to request a numeric keyboard.
     #[prop_or_default]
     pub is_number: bool,
-    /// The unit, shown at the right end of the field.
+    /// The unit of the value, such as `ms`. It is shown at the right end of the input.
     #[prop_or_default]
     pub unit: Option<AttrValue>,
 }

@@ -17,7 +17,7 @@ const UNSEARCHED_MAX: usize = 8;
 /// prefix, so their ends distinguish them.
 const TAIL: usize = 13;
 
-/// A list's search text and row limit.
+/// The state of a searchable list: the search text, and the number of rows to show.
 #[derive(Debug)]
 pub struct List {
     /// The table's `data-testid`. The search field and the "Show more" button append `-search` and `-more` to
@@ -46,12 +46,13 @@ impl List {
         }
     }
 
-    /// Returns `true` if any of `texts` matches the search.
+    /// Returns `true` if any of `texts` contains the user's search text, ignoring case.
     pub fn finds(&self, texts: &[&str]) -> bool {
         self.letters.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.letters))
     }
 
-    /// Renders the matching rows.
+    /// Renders the rows in `found`, which matched the search, as a table. Rows beyond the current limit are
+    /// hidden behind a "Show more" button.
     pub fn table<R>(
         &self,
         caption: &'static str,

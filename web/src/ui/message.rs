@@ -1,4 +1,4 @@
-//! The sender and receiver of an inspected message.
+//! Renders the sender and receiver in the panel that shows the details of a gossip message.
 
 use super::button::Button;
 use yew::prelude::*;

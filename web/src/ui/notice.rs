@@ -19,7 +19,7 @@ pub struct NoticeProps {
     pub children: Html,
 }
 
-/// A highlighted message.
+/// A highlighted box with a message for the user, such as a warning or an error.
 #[component]
 pub fn Notice(props: &NoticeProps) -> Html {
     let role = if props.tone == Tone::Bad { "alert" } else { "status" };

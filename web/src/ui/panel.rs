@@ -9,12 +9,13 @@ use yew::prelude::*;
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PanelProps {
     pub title: AttrValue,
-    /// The test ID. The heading's `id` is `{testid}-title`, and the body's is `{testid}-body`.
+    /// The panel's `data-testid`. The panel's heading gets the `id` `{testid}-title`, and its body gets
+    /// `{testid}-body`.
     pub testid: AttrValue,
-    /// Controls at the right end of the heading.
+    /// Controls to show at the right end of the panel's heading.
     #[prop_or_default]
     pub actions: Html,
-    /// Whether overflowing content scrolls.
+    /// Whether the panel's body scrolls if its content does not fit.
     #[prop_or_default]
     pub scrolls: bool,
     #[prop_or_default]
@@ -43,7 +44,7 @@ pub fn Panel(props: &PanelProps) -> Html {
     }
 }
 
-/// Renders the side panel's Back button, which is equivalent to Escape.
+/// Renders the side panel's Back button, which has the same effect as pressing Escape.
 pub fn back(testid: &'static str, onclick: Callback<()>) -> Html {
     html! {
         <Button label="Back" icon={IconName::Close} icon_only=true kind={ButtonKind::Quiet} shortcut="Esc" {testid} {onclick} />

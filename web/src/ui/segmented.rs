@@ -4,7 +4,7 @@ use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
-    /// The value emitted on selection.
+    /// The value that is passed to the control's callback when the user selects this option.
     pub value: AttrValue,
     pub label: AttrValue,
 }

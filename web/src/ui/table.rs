@@ -46,7 +46,7 @@ pub fn Table(props: &TableProps) -> Html {
     }
 }
 
-/// A name and its value.
+/// One entry of a description list (`<dl>`): a label and its formatted value.
 pub type Fact = (&'static str, String);
 
 pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
@@ -60,9 +60,9 @@ pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
 pub struct RowField<R> {
     /// The column's heading and how its cells are rendered; `None` if the column is only exported.
     shown: Option<(&'static str, Cell<R>)>,
-    /// The column name in exports.
+    /// The column's name in the header row of CSV exports.
     pub name: &'static str,
-    /// Returns the exported value, or `None` if it is unknown.
+    /// Returns this column's value for a row, as written to CSV exports, or `None` if the value is unknown.
     pub value: fn(&R) -> Option<String>,
 }
 
@@ -91,7 +91,8 @@ impl<R> RowField<R> {
         Self { shown: Some((title, Cell::Markup(cell))), ..self }
     }
 
-    /// Returns the displayed column, if any.
+    /// Returns the heading and alignment with which this column is displayed, or `None` if the column is only
+    /// exported.
     pub fn column(&self) -> Option<Column> {
         let (title, cell) = self.shown.as_ref()?;
         Some(Column { title: (*title).into(), is_number: matches!(cell, Cell::Count) })

@@ -1,5 +1,6 @@
-//! The playback controls: a time slider over a small chart, a play button, a clock and optional step buttons.
-//! Each section of the dashboard defines its own time scale and steps.
+//! The playback bar: a time slider over a small chart, a play button, a clock, and optional buttons that step
+//! through time. Each dashboard section that uses the bar supplies its own slider and handles the steps
+//! itself.
 
 use super::{Button, ButtonKind, IconName};
 use crate::browser::element;
@@ -7,7 +8,7 @@ use yew::prelude::*;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// Go to the earliest known time.
+    /// Moves playback to the earliest time for which there is data.
     Start,
     BackRound,
     BackEvent,
@@ -15,7 +16,8 @@ pub enum Step {
     Round,
 }
 
-/// A step button's label, icon, keyboard shortcut and `data-testid`.
+/// A button that steps playback forwards or backwards, given as its label, icon, keyboard shortcut and
+/// `data-testid`.
 pub type StepButton = (&'static str, IconName, &'static str, &'static str);
 
 const STEPS: [(Step, StepButton); 5] = [
@@ -28,11 +30,12 @@ const STEPS: [(Step, StepButton); 5] = [
 
 #[derive(Debug)]
 pub struct TimeBar {
-    /// Prefix for each `data-testid`.
+    /// A prefix for the `data-testid` attributes of the playback bar's elements.
     pub prefix: &'static str,
     /// The name of the playback state, which is exposed in the DOM for tests.
     pub state: &'static str,
-    /// The time slider, created by [`scale`], and any other content that spans the bar's width.
+    /// The time slider, created by [`scale`], and any other content that spans the full width of the playback
+    /// bar.
     pub scale: Html,
     /// The label, icon and style of the play or pause button.
     pub play: (&'static str, IconName, ButtonKind),
@@ -43,10 +46,10 @@ pub struct TimeBar {
     pub can_go_back: bool,
     pub can_go_on: bool,
     pub on_step: Callback<Step>,
-    /// Additional step buttons for this section of the dashboard, each with whether it is enabled and its
-    /// click handler.
+    /// Buttons to show after the standard buttons that step through time. Each comes with whether it is
+    /// enabled and its click handler.
     pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
-    /// Additional controls shown at the right end of the bar.
+    /// Additional controls to show at the right end of the playback bar.
     pub controls: Html,
 }
 
@@ -78,7 +81,8 @@ impl TimeBar {
     }
 }
 
-/// Renders a curve overlaid with a [`slider`] and [`mark`]s.
+/// Renders the playback timeline: the small chart `curve`, with a time [`slider`] and event markers (see
+/// [`mark`]) drawn over it.
 pub fn scale(curve: Html, slider: Html, marks: Html) -> Html {
     html! { <div class="course">{ curve }{ slider }<div class="course-marks" aria-hidden="true">{ marks }</div></div> }
 }
