@@ -34,7 +34,8 @@ const STORY_KEY: &str = "rumormill.story";
 /// The CSS selector for the side panel of the visible section (Lab or Replay).
 const SIDE: &str = ".place-root > .place-root:not([hidden]) .lab-side";
 
-/// The CSS selector for the time bar button of the history branch that is being played.
+/// The CSS selector for the time bar button that marks which of the simulation's alternative histories is
+/// being played.
 const BRANCH: &str = ".place-root > .place-root:not([hidden]) .branches [aria-pressed=true]";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -52,9 +53,10 @@ pub struct LabProps {
     /// A file dropped on the page.
     #[prop_or_default]
     pub file: Option<web_sys::File>,
-    /// Opens a saved run in the Lab. The argument is the URL query that was embedded in its scenario file.
+    /// A callback that opens a saved simulation in the Lab. Its argument is the URL query that was embedded
+    /// in the simulation's scenario file.
     pub on_run: Callback<AttrValue>,
-    /// The URL query.
+    /// The query string of the dashboard's current URL.
     pub query: AttrValue,
     /// Updates the URL query. If the flag is `true`, a browser history entry is added.
     pub on_query: Callback<(AttrValue, bool)>,
@@ -65,23 +67,24 @@ pub struct LabProps {
 pub enum LabInput {
     /// A cluster to simulate.
     Cluster(Rc<Handoff>),
-    /// The URL query of a saved run, read from a scenario file.
+    /// The URL query that encodes a saved simulation, as read from its scenario file.
     Run(AttrValue),
 }
 
-/// How long a section is hidden before it releases memory; longer than a brief visit to another section.
+/// How long the Lab or Replay section must stay hidden before it releases memory. The delay is long enough
+/// that a brief visit to another dashboard section releases nothing.
 const REST_AFTER_MS: u32 = 300_000;
 
 #[derive(Debug)]
 pub enum Msg {
     Dispatch(Action),
-    /// The display is about to repaint.
+    /// The browser is about to repaint, so the animation can advance.
     Frame(f64),
     Report(Vec<u8>),
     Failed(String),
-    /// Restarts the worker.
+    /// Replaces the failed web worker with a new one.
     Again,
-    /// The section has been hidden long enough to release memory.
+    /// The Lab or Replay section has been hidden long enough that its worker should release memory.
     Rest,
     /// A mouse or touch event on the cluster diagram, with its position.
     Pointer((Pointer, Point)),
@@ -89,7 +92,8 @@ pub enum Msg {
     TraceHash(u32, String),
     /// The reduced-motion preference changed.
     Still(bool),
-    /// The chart's percentile band, which summarises runs with many seeds, changed or was cleared.
+    /// Sets or clears the shaded band in the chart, which shows how write propagation varies across
+    /// simulations with different random seeds.
     Band(Option<Rc<Band>>),
     /// A keyboard shortcut that also moves the focus, and therefore cannot be expressed as an `Action`.
     Intent(Intent),
@@ -107,10 +111,10 @@ pub struct Lab {
     pub(super) meter: Meter,
     pub(super) canvas_set: Canvases,
     pub(super) background: Option<Background>,
-    /// Whether the text panels are stale: the last report had no text data, or was built for other nodes than
-    /// the sequence diagram now shows.
+    /// Whether the panels and tables are out of date. This is the case if the worker's last report contained
+    /// only animation data, or if the sequence diagram has since switched to other nodes.
     pub(super) lacks_text: bool,
-    /// The number of commands awaiting a response.
+    /// The number of commands sent to the worker that it has not responded to yet.
     pub(super) waiting: u32,
     pub(super) asked_us: u64,
     pub(super) failed: Option<String>,
@@ -121,16 +125,18 @@ pub struct Lab {
     pub(super) is_pointed: bool,
     /// Whether the current pointer press dragged a node. If so, the click event that follows is ignored.
     pub(super) was_dragged: bool,
-    /// The number of history branches and the index of the current one at the last render.
+    /// The number of alternative histories of the simulation, and the index of the one being played, at the
+    /// last render.
     drawn_branch: (usize, u32),
     /// The element to focus after it is rendered.
     pub(super) wants_focus: Option<&'static str>,
     /// The theoretical prediction of how a write spreads, drawn in the chart.
     pub(super) theory: Option<Rc<TheoryLine>>,
-    /// The chart's percentile band, which summarises runs of this scenario with many seeds.
+    /// The shaded band in the chart, which shows how write propagation varies across simulations with
+    /// different random seeds.
     pub(super) band: Option<Rc<Band>>,
     pub(super) revision: u64,
-    /// The last known URL query.
+    /// The URL query string that this component last read or wrote.
     query: AttrValue,
     /// The visualisation that was selected when the URL was last read or written.
     url_view_kind: ViewKind,
@@ -187,8 +193,8 @@ impl Component for Lab {
         lab.spawn(ctx);
         lab.send(commands);
         lab.set_active(ctx);
-        // Open the tutorial or autoplay only if neither the URL nor another section specifies a run. Autoplay
-        // also respects the reduced-motion preference.
+        // Open the tutorial or start playing automatically only if neither the URL nor another dashboard
+        // section specifies what to simulate. Do not play automatically if the user prefers reduced motion.
         let is_first_visit = ctx.props().query.is_empty() && ctx.props().input.is_none();
         lab.apply_url(ctx);
         if is_first_visit && ctx.props().active && !is_replay {
@@ -303,7 +309,7 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
     })
 }
 
-/// Opens the dropped file.
+/// Opens the file that the user dropped on the page, if any.
 fn take_file(ctx: &Context<Lab>) {
     if let Some(file) = &ctx.props().file {
         let given = ctx.link().callback(|given| Msg::Dispatch(Action::OpenFile(Box::new(given))));
@@ -322,7 +328,7 @@ impl Lab {
         }
     }
 
-    /// Handles an action. Returns `false` if no render is needed.
+    /// Handles a user action. Returns `false` if the component does not need to be rendered again.
     pub(super) fn on_action(&mut self, ctx: &Context<Self>, mut action: Action) -> bool {
         if let Action::OpenFile(given) = &mut action {
             match given.bytes.as_ref().ok().and_then(|bytes| scenario_file::run_in(bytes)) {
@@ -352,7 +358,8 @@ impl Lab {
         true
     }
 
-    /// Handles a shortcut. Focusing is deferred until the target is rendered.
+    /// Handles a keyboard shortcut. If the shortcut moves the focus, that happens after the target element
+    /// has been rendered.
     fn handle_intent(&mut self, intent: Intent) {
         match intent {
             Intent::Dispatch(action) => self.dispatch(action),
@@ -372,7 +379,7 @@ impl Lab {
         }
     }
 
-    /// Replaces a failed worker and restarts.
+    /// Replaces a failed web worker, and resets the simulation or playback that it was running.
     fn begin_again(&mut self, ctx: &Context<Self>) {
         (self.failed, self.waiting) = (None, 0);
         self.spawn(ctx);
@@ -392,7 +399,8 @@ impl Lab {
         }
     }
 
-    /// Subscribes to animation frames while visible, and pauses while hidden.
+    /// Subscribes to animation frames if the component is visible. Otherwise, it unsubscribes and pauses
+    /// playback.
     fn set_active(&mut self, ctx: &Context<Self>) {
         let active = ctx.props().active;
         if active && self.frames.is_none() {
@@ -423,8 +431,8 @@ impl Lab {
         self.url_view_kind = self.view.borrow().view_kind;
     }
 
-    /// Opens the run that `query` encodes, even if the same run is already open. The query comes from a
-    /// scenario file.
+    /// Opens the simulation that `query` encodes, even if the same simulation is already open. The query
+    /// comes from a scenario file.
     fn open_run(&mut self, ctx: &Context<Self>, query: &AttrValue) {
         self.query = query.clone();
         if let Some(read) = link::read(query) {
@@ -434,8 +442,9 @@ impl Lab {
         ctx.props().on_query.emit((query.clone(), false));
     }
 
-    /// Writes the view state to the URL. A shared run stays in the URL only until another run starts.
-    /// Changing the visualisation adds a browser history entry, but changing the selection does not.
+    /// Writes the chosen visualisation and the selection to the URL. If the URL encodes a shared simulation,
+    /// that part is kept until another simulation starts. Changing the visualisation adds a browser history
+    /// entry, but changing the selection does not.
     pub(super) fn update_url(&mut self, ctx: &Context<Self>) {
         let view = self.view.borrow();
         let view_kind = view.view_kind;
@@ -467,7 +476,7 @@ impl Lab {
             | Action::OpenLink(Ok(_)) => self.pace.restart(),
             _ => {}
         }
-        // Autoplay the new run unless reduced motion is requested.
+        // Start playing the new simulation automatically, unless the user prefers reduced motion.
         let plays_from_us = match &action {
             _ if self.still => None,
             Action::Preset(_) | Action::StartOver => Some(0),
@@ -496,7 +505,8 @@ impl Lab {
         }
     }
 
-    /// Sends the pending seek. Returns `false` if there is none.
+    /// Sends the worker the seek that the user last requested. Returns `false` if no seek is waiting to be
+    /// sent.
     pub(super) fn seek(&mut self) -> bool {
         let seek = self.view.borrow_mut().take_seek();
         let Some(seek) = seek else { return false };

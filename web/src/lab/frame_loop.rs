@@ -52,7 +52,8 @@ impl Lab {
         }
         let view = view.borrow();
         if self.lacks_text && !view.playing && view.goal_us.is_none() {
-            // Playback has stopped. Refresh the text panels, because they may show a slightly earlier time.
+            // Playback has stopped. Panels and tables are refreshed less often than the animation, so they
+            // may still show an earlier time. Request their data now.
             self.lacks_text = false;
             return Some(Command::ReportOptions(view.look()));
         }
@@ -128,18 +129,20 @@ impl Lab {
         self.lacks_text = frame.text.is_none();
         let lanes = view.frame_options().view;
         let mut news = view.take(&mut frame);
-        // This report may have changed which nodes the sequence diagram shows. Its data is for the previous
-        // nodes, so another report is needed.
+        // Applying this report may have changed which nodes the sequence diagram shows. If so, the report
+        // describes the wrong nodes, and another report is needed.
         self.lacks_text |= view.frame_options().view != lanes;
         // Render immediately when a step or seek completes, because no further report follows while paused.
         news |= view.goal_us.is_none() && !view.playing;
         if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
-            // Base the theoretical curve on the settings that were in effect at the time of the latest write.
+            // Compute the chart's predicted propagation curve from the settings that were in effect at the
+            // time of the latest write.
             let set = view.set_at(view.spread.since_us.unwrap_or(view.now_us));
             let line = |(tuning, network)| {
                 theory_line::line(view.spread.up, &tuning, &network, view.spread.has_cuts())
             };
-            // A recording has no theoretical curve, because it does not contain the settings.
+            // Predict no propagation curve for a recording, because recordings do not contain the gossip
+            // settings that the prediction needs.
             self.theory = set.filter(|_| view.replay.is_none()).and_then(line).map(Rc::new);
         }
         self.frame = frame;

@@ -120,8 +120,8 @@ impl Lab {
         html! {
             <div class="lab-side">
                 { panel }
-                // Hide the statistics panel instead of unmounting it, so that its multi-seed sweep keeps
-                // running while another panel is shown.
+                // Hide the statistics panel instead of unmounting it. It may be repeating the simulation with
+                // many random seeds, and unmounting would stop that work.
                 <div class="lab-figures" hidden={view.side != Side::Figures}>
                     { figures(view, self.theory.as_deref(), sweep, on) }
                 </div>
@@ -131,7 +131,8 @@ impl Lab {
 
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
-        // The ring view draws partitions as brackets, so its legend does not need the partition symbol.
+        // The ring view draws a partition as brackets instead of circling the separated nodes, so omit the
+        // circle from its legend.
         let signs = PathSymbols { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_positions())}
@@ -243,8 +244,8 @@ fn link_note(note: &LinkNote, is_seeking_link: bool, on: &Callback<Action>) -> H
     }
 }
 
-/// Returns the colour tone and text of the status indicator. For a recording it only counts the nodes that
-/// have the write, because recordings do not show whether the cluster has converged.
+/// Returns the colour and text of the cluster status indicator. For a recording, the text only counts the
+/// nodes that have the write, because recordings do not show whether the cluster has converged.
 fn status(view: &View) -> (Tone, String) {
     let cluster_status = view.cluster_status();
     let Spread { since_us, informed, up, cut, paths_cut, .. } = view.spread;
@@ -299,8 +300,8 @@ fn facts(view: &View) -> String {
     )
 }
 
-/// Returns the screen reader announcement: the status, the round, the most suspected node and any automatic
-/// view change.
+/// Returns the text that screen readers announce: the cluster status, the gossip round, the node that the
+/// most peers suspect, and any automatic change of visualisation.
 fn announced(view: &View, words: String) -> String {
     let words = spoken(view, words);
     let is_switched = view.is_fresh() && view.view_kind == ViewKind::Grid && !view.view_kind_is_own;
@@ -331,8 +332,8 @@ fn spoken(view: &View, words: String) -> String {
     }
 }
 
-/// Returns the hint shown on the cluster diagram: how to start playback, or the guidance for the first
-/// preset.
+/// Returns the hint shown on the cluster diagram: either how to start playback, or what to try next in the
+/// default preset.
 fn hint(view: &View) -> Option<AttrValue> {
     if view.story.is_some() || page::is_embedded() {
         return None;

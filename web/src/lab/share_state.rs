@@ -14,11 +14,11 @@ pub(super) struct Sharing {
     pub(super) linkless: Option<AttrValue>,
     pub(super) hash: Option<Result<u64, AttrValue>>,
     pub(super) tracing: bool,
-    /// The error from the last download.
+    /// The error message, if the last attempt to download an exported file failed.
     pub(super) unsaved: Option<AttrValue>,
     pub(super) copied: Option<Copied>,
-    /// The worker that replays the run to compute its trace and hash. It is terminated when the dialog
-    /// closes.
+    /// The worker that replays the simulation to compute its event trace and the hash of that trace. It is
+    /// terminated when the share dialog closes.
     pub(super) background: Option<Background>,
 }
 
@@ -27,7 +27,8 @@ impl Sharing {
         self.record.is_none().then_some("Preparing the export")
     }
 
-    /// Records that replaying the run for export failed. A trace hash that was computed earlier is kept.
+    /// Records that the simulation could not be replayed for export. A hash of its event trace that was
+    /// computed earlier is kept.
     pub(super) fn replay_failed(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
@@ -43,9 +44,9 @@ impl Sharing {
 #[derive(Debug)]
 pub enum ShareMsg {
     Intent(Intent),
-    /// The background worker finished replaying the run. The bytes are its encoded report.
+    /// The background worker finished replaying the simulation for export. The bytes are its encoded report.
     Replayed(Vec<u8>),
-    /// The background worker that replays the run failed with this error.
+    /// The background worker that replays the simulation for export failed with this error.
     Failed(String),
     /// A clipboard copy succeeded or failed.
     Copied(Copied),

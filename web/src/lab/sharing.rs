@@ -21,7 +21,7 @@ use crate::ui::{Dialog, Notice, Tone};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// The advice shown if the run cannot be shared as a URL, or if the URL is too long.
+/// The advice shown if the simulation cannot be shared as a URL, or if the URL is too long.
 const SEND_A_FILE: &str =
     "Send the scenario file instead. Drop it on the dashboard to open it, or run it from the command line.";
 
@@ -54,7 +54,8 @@ impl Lab {
         }
     }
 
-    /// Builds the shareable URL from the exported run in `record`, and starts computing the trace hash.
+    /// Builds the shareable URL from the exported simulation in `record`, and starts computing the hash of
+    /// its event trace.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
         let view = self.view.borrow();
         if view.replay.is_some() {
@@ -87,7 +88,7 @@ impl Lab {
         });
     }
 
-    /// Replays the run in a separate background worker.
+    /// Replays the simulation in a separate background worker to compute its event trace and hash.
     fn rerun(&mut self, ctx: &Context<Self>, with_lines: bool) {
         let scenario = self.view.borrow().recipe().setup.scenario();
         let Some(sharing) = &mut self.sharing else { return };
@@ -173,13 +174,14 @@ impl Lab {
                 let text = scenario_file::write(&comments, &record.scenario);
                 files::save(&self.file("yaml"), "application/yaml", &text)
             }
-            // The trace requires replaying the run first, so `on_replayed` saves it.
+            // The event trace does not exist until the simulation has been replayed, so `on_replayed` saves
+            // that file later.
             Export::Trace => return,
         };
         self.note_saved(saved);
     }
 
-    /// Returns the download file name for this run.
+    /// Returns the name for a file exported from the current simulation, with the extension `ending`.
     fn file(&self, ending: &str) -> String {
         let view = self.view.borrow();
         if view.replay.is_some() {

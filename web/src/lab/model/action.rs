@@ -15,19 +15,22 @@ pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};
 /// The content of the side panel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Side {
-    /// The main actions and settings. In Replay, it shows the summary of the recording instead.
+    /// The default panel, with the most common actions and settings. In the Replay section, it shows a
+    /// summary of the open recording instead.
     #[default]
     Home,
     /// The inspector for the selected node or message.
     Chosen,
-    /// The settings that are not on the home panel.
+    /// The panel with the less common simulation settings.
     Settings,
     Events,
-    /// Traffic counters, theoretical predictions, and the results of repeating the run with many seeds.
+    /// The statistics panel: traffic counters, theoretical predictions, and the results of repeating the
+    /// simulation with many random seeds.
     Figures,
 }
 
-/// A quick action that needs no selected node. Playback resumes to show its effect.
+/// An action that the user can apply to the cluster without selecting a node. Playback resumes to show its
+/// effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuickAction {
     /// Writes a new value on an automatically chosen running node.
@@ -46,35 +49,36 @@ pub enum Action {
     OpenFile(Box<Given>),
     /// Dismisses the error about a file that failed to open.
     DismissFile,
-    /// Opens the run encoded in a shared URL, or reports why the URL is invalid.
+    /// Opens the simulation encoded in a shared URL, or reports why the URL is invalid.
     OpenLink(Result<Box<Opened>, String>),
     /// Opens, advances or closes the step-by-step tutorial.
     Story(Move),
-    /// Selects a preset by name.
+    /// Loads the predefined simulation (preset) with this name.
     Preset(String),
     Edit(Edit),
-    /// Starts a new run with the current setup.
+    /// Starts a new simulation with the values in the settings panel.
     NewRun,
-    /// Restarts the run from its script, discarding the operations that the user applied.
+    /// Restarts the simulation with only its scripted operations, discarding those that the user applied.
     StartOver,
-    /// Starts a new run with another seed.
+    /// Starts a new simulation with another random seed.
     NewSeed(u32),
-    /// Starts a run with this seed, which the user picked from the results of a multi-seed sweep.
+    /// Starts a simulation with this random seed. The user picks it in the statistics panel, which compares
+    /// the results for many seeds.
     Open(u64),
     PlayPause,
     Pause,
     StepEvent,
-    /// Advances by one gossip interval.
+    /// Advances the simulation by one gossip interval.
     StepRound,
     BackEvent,
-    /// Goes back by one gossip interval.
+    /// Rewinds the simulation by one gossip interval.
     BackRound,
     Seek(u64),
     /// Seeks to the furthest time that playback has reached.
     ToEnd,
-    /// Starts a new branch (an alternative history) of the run at the current time.
+    /// Starts an alternative history of the simulation at the current time. The existing history is kept.
     Fork,
-    /// Switches to the branch of the run's history that has this index.
+    /// Switches to the simulation's alternative history with this index.
     Branch(u32),
     /// Enables or disables slow motion while messages are in flight.
     SlowMotion(bool),
@@ -82,7 +86,7 @@ pub enum Action {
     Speed(f64),
     /// Selects a node, or clears the selection.
     Select(Option<u32>),
-    /// Moves the selection by this many nodes.
+    /// Selects the node whose index differs by this amount from that of the selected node.
     SelectBy(i64),
     /// Moves the node selection up or down by this many rows of the cluster diagram.
     SelectByRows(i64),
@@ -90,14 +94,15 @@ pub enum Action {
     Do(Operation),
     /// Applies a fault to the given node, or to the selected one.
     Fault(&'static Fault, Option<u32>),
-    /// Performs one of the home panel's actions, which need no selected node.
+    /// Performs an action that needs no selected node, such as a write or a network partition.
     Try(QuickAction),
     CutHalves,
     /// Writes the key and value from the inspector's write form on the selected node.
     Write,
     /// Deletes the key entered in the inspector's write form, on the selected node.
     DeleteKey,
-    /// Drops the inspected message, or the selected node's next message.
+    /// Drops the in-flight message that the user is inspecting, or otherwise the selected node's next
+    /// in-flight message.
     DropNext,
     /// Prompts for the second node of a fault that involves two nodes.
     PromptOther(&'static Fault),
@@ -112,23 +117,24 @@ pub enum Action {
     Counter(String),
     /// Switches to another visualisation of the cluster.
     ViewKind(ViewKind),
-    /// Applies the view and selection from the URL.
+    /// Applies the visualisation and the selection that the URL query specifies.
     ViewQuery(ViewQuery),
     /// Sets the length of the time window that the sequence diagram shows, in microseconds.
     Window(u64),
     /// Colours the nodes by whether they have the write with this number, or the latest write if `None`.
     ByWrite(Option<u64>),
-    /// Inspects a message, or stops inspecting.
+    /// Opens the message inspector for a message, or closes it if `None`.
     Message(Option<MessageRef>),
     /// Inspects the message with this sender and sequence number.
     MessageOf(NodeId, u64),
-    /// Switches the side panel.
+    /// Changes which panel is shown next to the cluster diagram.
     Side(Side),
     /// Closes the most recently opened panel.
     Back,
     /// Shows or hides the time bar's buttons for stepping through events and rounds.
     Steps,
-    /// Shows the selected node's membership view instead of the actual states.
+    /// Sets whether nodes are drawn with their status in the selected node's member list, instead of their
+    /// actual state.
     Beliefs(bool),
     Filter(FilterEdit),
     /// Restricts the event list to the selected node.
@@ -155,11 +161,12 @@ pub struct Form {
     pub other: String,
     /// The two-node fault that will be applied once the user names the second node.
     pub between: Option<&'static Fault>,
-    /// The number of example values that have been filled into `value` so far.
+    /// The number of example values that have been suggested to the user in the `value` input field so far.
     proposed: usize,
 }
 
-/// Example values that are filled into the write form in turn, so that repeated writes differ.
+/// Example values that the node inspector suggests in turn for the next write, so that repeated writes
+/// differ.
 const PROPOSALS: [&str; 6] = ["red", "blue", "green", "amber", "violet", "white"];
 
 impl Default for Form {

@@ -1,4 +1,5 @@
-//! Updates the UI state from each `Frame` that the worker reports. User actions are handled in `state`.
+//! Updates the UI state from each `Frame`, the worker's description of the cluster at one time. User actions
+//! are handled in the `state` module.
 
 use crate::draw::nodes::WriteState;
 use crate::lab::model::state::View;
@@ -44,8 +45,8 @@ impl View {
             self.log.turn(turned_us);
         }
         self.series.extend(&frame.samples, &frame.done);
-        // Reset the settings panel to the run's settings only after a seek or while replaying the past. At
-        // other times, the panel may contain an edit that the worker has not applied yet.
+        // Overwrite the settings panel with the simulation's settings only after a seek or while replaying
+        // the past. At other times, the panel may contain an edit that the worker has not applied yet.
         if was_in_past || news_of_course || frame.turned_us.is_some() || self.seeking_link {
             self.follow();
         }
@@ -71,12 +72,14 @@ impl View {
             self.writes = text.writes;
             self.shown = text.shown;
             let is_unknown = |number| self.writes.iter().all(|write| write.number != number);
-            // Deselect a write that is no longer tracked. Wait while seeking to a shared URL's time, because
-            // the write that the URL selects may not have happened yet.
+            // The worker tracks only recent writes, so deselect the highlighted write once it is no longer
+            // reported. Skip this while a shared URL is being restored, because the simulation may not have
+            // reached the write that the URL selects.
             if !self.seeking_link && self.write.is_some_and(is_unknown) {
                 self.write = None;
             }
-            // Keep the inspected message's contents after the worker has discarded them.
+            // The worker may have discarded the contents of the message that the user is inspecting. In that
+            // case, keep showing the contents from an earlier report.
             if let Some(line) = text.message.filter(|line| self.is_inspected(line)) {
                 self.message = Some(MessageRef::Id(line.flight.id));
                 let known = self.message_line.take().filter(|known| known.flight.id == line.flight.id);
@@ -90,7 +93,7 @@ impl View {
         news
     }
 
-    /// Returns `true` if the recording does not show whether `node` has the write.
+    /// Returns `true` if the open recording does not show whether `node` has the highlighted write.
     pub fn is_unrecorded(&self, node: u32) -> bool {
         self.marks.get(node as usize).is_some_and(|mark| mark.news == WriteState::Unknown)
     }

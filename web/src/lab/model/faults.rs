@@ -6,7 +6,7 @@ use crate::ui::IconName;
 /// A fault or recovery action for a node.
 #[derive(Debug)]
 pub struct Fault {
-    /// The test ID of the button that applies the fault.
+    /// The `data-testid` by which browser tests find the button that applies this fault.
     pub name: &'static str,
     pub label: &'static str,
     /// A one-sentence description of the fault, shown as its button's tooltip.
@@ -30,7 +30,7 @@ pub enum Effect {
     Link(fn(u32, u32) -> Vec<Operation>),
 }
 
-/// All faults in button order.
+/// All faults that the user can apply to a node, in the order in which their buttons are shown.
 pub const FAULTS: &[Fault] = &[
     fault(
         "node-crash",

@@ -1,5 +1,5 @@
-//! The hints that guide the user through the first preset. Each hint responds to the latest operation. The
-//! hints stop if the user injects a fault other than a crash or a partition.
+//! Hints that guide the user through the Lab's default example simulation. Each hint suggests what to try
+//! after the latest operation. The hints stop if the user injects a fault other than a crash or a partition.
 
 use crate::format::hops;
 use crate::lab::model::presets;
@@ -8,7 +8,8 @@ use crate::lab::wire::operation::is_fault;
 use crate::lab::wire::protocol::Operation;
 use rumormill_core::Strategy;
 
-/// Returns the current guide text, if any.
+/// Returns the hint that suggests the user's next step. Hints are shown only for the default preset with
+/// unchanged settings.
 pub(in crate::lab) fn guide(view: &View) -> Option<String> {
     if view.changed || view.replay.is_some() || view.preset != presets::all()[0].name {
         return None;

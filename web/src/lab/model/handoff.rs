@@ -7,14 +7,15 @@ use crate::lab::wire::setup::Setup;
 /// A cluster for the Lab to simulate.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Handoff {
-    /// The name shown in the preset list.
+    /// The cluster's name, as shown in the Lab's preset selector.
     pub name: String,
     pub setup: Setup,
-    /// Operations and their times, in microseconds from the start.
+    /// The operations to apply to the cluster, each with its time in microseconds from the start of the
+    /// simulation.
     pub script: Vec<(u64, Operation)>,
     /// The simulated time at which playback starts, in microseconds.
     pub from_us: u64,
-    /// If the setup models a real cluster, a description of that cluster and of the model's limits. The run
-    /// then opens paused. If `None`, playback starts immediately.
+    /// If this simulation models a real cluster, a description of that cluster and of the model's limits. The
+    /// simulation then opens paused. If `None`, playback starts immediately.
     pub model_of: Option<String>,
 }

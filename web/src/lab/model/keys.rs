@@ -6,7 +6,7 @@ use crate::lab::model::faults::{self, Fault};
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
 
-/// The `id` of the canvas on which arrow keys move the selection.
+/// The `id` of the cluster diagram's canvas. While it has the focus, the arrow keys select other nodes.
 pub const RING_ID: &str = "ring";
 /// The `id` of the event search field.
 pub const SEARCH_ID: &str = "event-words";
@@ -74,7 +74,8 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     if !view.keys && key.is_sign() && key.name != "?" {
         return None;
     }
-    // Holding a key down repeats its action only for the stepping and speed keys.
+    // If a key is held down, repeat its action only if it steps through the simulation or changes the
+    // playback speed.
     if key.repeated && !matches!(key.name.as_str(), "." | "," | "]" | "[" | "+" | "-") {
         return None;
     }

@@ -25,13 +25,14 @@ impl View {
         }
     }
 
-    /// Returns the run's initial conditions for sharing.
+    /// Returns the initial settings and the preset name of the current simulation, which a shared URL needs
+    /// to reproduce it.
     pub fn recipe(&self) -> Recipe {
         let (setup, preset) = (self.began_as.clone(), self.preset.to_owned());
         Recipe { setup, preset, model_of: self.model_of.clone() }
     }
 
-    /// Starts the run encoded in a shared URL, and seeks to the time at which it was shared.
+    /// Starts the simulation encoded in a shared URL, and seeks to the simulated time at which it was shared.
     pub(in crate::lab) fn open_link(&mut self, opened: Opened) -> Vec<Command> {
         let Opened { shared, lost } = opened;
         self.link_note =
@@ -57,7 +58,7 @@ impl View {
         self.start()
     }
 
-    /// Loads a preset's setup and script.
+    /// Loads a preset's cluster settings and scripted operations.
     pub(super) fn load(&mut self, preset: &presets::Preset) {
         (self.preset, self.setup, self.script) = (preset.name, preset.setup.clone(), preset.script.clone());
         (self.changed, self.model_of, self.script_is_exact) = (false, None, false);
@@ -76,8 +77,8 @@ impl View {
         self.start()
     }
 
-    /// Applies a changed setup. If the run is still paused at its start, it is replaced. Otherwise only the
-    /// gossip and network settings are applied to the running cluster.
+    /// Applies new values from the settings panel. If the simulation is still paused at its start, it
+    /// restarts with them. Otherwise only the gossip and network settings are applied to the running cluster.
     pub(in crate::lab) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.changed |= setup != self.setup;
         self.setup = setup;
@@ -106,7 +107,7 @@ impl View {
         operations.into_iter().flat_map(|operation| self.perform(operation)).collect()
     }
 
-    /// Starts a new, paused run with the current setup.
+    /// Starts a new, paused simulation with the values in the settings panel.
     pub(in crate::lab) fn start(&mut self) -> Vec<Command> {
         let scenario = match self.setup.scenario() {
             Ok(scenario) => scenario,
@@ -130,7 +131,7 @@ impl View {
         }]
     }
 
-    /// Clears the state of the previous run.
+    /// Clears the UI state that belongs to the previous simulation or recording.
     pub(in crate::lab) fn clear_run(&mut self, nodes: u32) {
         self.run += 1;
         self.pause_playback();
@@ -148,7 +149,8 @@ impl View {
         self.series = Series::default();
     }
 
-    /// Returns the default view: a grid for large clusters, otherwise the preset's view.
+    /// Returns the default visualisation: a grid for large clusters, otherwise the one that the preset
+    /// prefers.
     fn usual_view_kind(&self, nodes: u32) -> ViewKind {
         if nodes > RING_NODES_MAX {
             return ViewKind::Grid;
@@ -157,12 +159,13 @@ impl View {
         preset.and_then(|preset| preset.view_kind).unwrap_or_default()
     }
 
-    /// Returns `true` if a run or recording is open.
+    /// Returns `true` if a simulation or recording is open.
     pub fn has_run(&self) -> bool {
         self.scenario.is_some() || self.replay.is_some()
     }
 
-    /// Sends a file to the worker. The current content remains until the file is parsed.
+    /// Sends a recording file to the worker for parsing. A recording that is already open stays on screen
+    /// until the new file has been parsed.
     pub(in crate::lab) fn open_file(&mut self, given: Given) -> Vec<Command> {
         self.not_opened = None;
         match given.bytes {
@@ -193,7 +196,8 @@ impl View {
         self.request_report()
     }
 
-    /// Restarts after a failed worker has been replaced.
+    /// Restarts the simulation or the current tutorial step after a failed worker has been replaced. In the
+    /// Replay section, it closes the recording instead.
     pub fn begin_again(&mut self) -> Vec<Command> {
         if let Some(step) = self.story_step() {
             return self.move_story(super::story::Move::To(step));
@@ -201,8 +205,8 @@ impl View {
         if !self.is_replay {
             return self.start();
         }
-        // The failed worker held the only copy of the recording, so reset to the empty state. Keep the run
-        // counter, so that run numbers are never reused.
+        // The failed worker held the only copy of the recording, so reset to the empty state. Keep the
+        // counter that numbers the opened recordings, so that no number is reused.
         let (run, keys) = (self.file_sent.max(self.run), self.keys);
         *self = Self::for_replay();
         (self.run, self.file_sent, self.keys) = (run, run, keys);

@@ -1,29 +1,31 @@
-//! The event log, with separate entries for each branch of a run's history. After a seek, the worker sends
-//! some events again. They replace the entries in the same time interval, and later entries are kept.
+//! The UI's event log, with separate entries for each alternative history (branch) of a simulation. After a
+//! seek, the worker sends some events again. They replace the stored entries in the same time interval, and
+//! later entries are kept.
 
 use crate::lab::wire::protocol::Branch;
 use crate::ui::event_text::{Filter, Line, Topic, gathered};
 
-/// Maximum number of highlighted events, and separately of other events, in each branch's log.
+/// Maximum number of entries in each list of an event log. Highlighted events and other events are separate
+/// lists.
 pub const LINES_MAX: usize = 500;
 
-/// The event logs of all branches of a run's history.
+/// The event logs of a simulation, one for each of its alternative histories.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     branch: usize,
-    /// The event log of each branch, by branch index.
+    /// One event log for each alternative history (branch) of the simulation, by branch index.
     books: Vec<BranchLog>,
     made: u64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct BranchLog {
-    /// The events whose topic is highlighted, oldest first. The event list shows only these by default.
+    /// The notable events, oldest first. By default, the event list shows only these.
     highlights: Vec<Line>,
-    /// The events that are not highlighted. They are stored separately so that they cannot evict highlighted
-    /// events.
+    /// The routine events, which the event list hides by default. They are stored separately so that they
+    /// cannot evict the notable events in `highlights`.
     others: Vec<Line>,
-    /// The simulated time up to which the worker's last report covered events.
+    /// The simulated time up to which events have been received from the worker, in microseconds.
     received_us: u64,
     /// Whether a seek just jumped to `received_us`, so that the worker may send events at exactly that time
     /// again.
@@ -31,7 +33,8 @@ struct BranchLog {
 }
 
 impl Log {
-    /// Switches to the event log of `branch`. A new branch starts with its parent's events up to the fork.
+    /// Switches to the event log of the alternative history with index `branch`. A new history's log starts
+    /// with its parent's events up to the time at which they diverge.
     pub fn look_at(&mut self, branch: u32, branches: &[Branch]) {
         self.branch = branch as usize;
         for new in self.books.len()..=self.branch {
@@ -90,7 +93,7 @@ impl Log {
         shown
     }
 
-    /// Returns `true` if a highlighted event occurred at or before `now_us`.
+    /// Returns `true` if an event that the event list shows by default occurred at or before `now_us`.
     pub fn has_any(&self, now_us: u64) -> bool {
         self.books.get(self.branch).is_some_and(|book| !upto(&book.highlights, now_us).is_empty())
     }

@@ -1,5 +1,5 @@
-//! Translates user actions into cluster operations and reports missing input. The `operation` module maps
-//! them to simulator actions.
+//! Translates user actions into cluster operations, and reports an error if the user has not selected a node
+//! or filled in a required field. The `operation` module maps the operations to simulator actions.
 
 use crate::lab::model::action::{QuickAction, Side, ViewKind};
 use crate::lab::model::faults::{Effect, Fault};
@@ -32,7 +32,7 @@ impl View {
         self.perform(Operation::Cut((nodes / 2..nodes).collect()))
     }
 
-    /// Performs a quick action and resumes playback.
+    /// Performs an action that needs no selected node, and resumes playback to show its effect.
     pub(in crate::lab) fn quick_action(&mut self, trial: QuickAction) -> Vec<Command> {
         let commands = match (trial, self.pick_running_node()) {
             (QuickAction::Cut, _) => self.cut_halves(),
@@ -45,8 +45,8 @@ impl View {
             (QuickAction::Write, Some(node)) => {
                 let (key, value) = (self.form.key.clone(), self.form.value.clone());
                 self.form.propose();
-                // The tree view shows the route of a write from the first node. This write can start at any
-                // node, so show its actual route instead.
+                // The tree view always draws the broadcast tree for a write by the first node. This write can
+                // start at any node, so switch to the view that shows its actual route.
                 if self.view_kind == ViewKind::Tree && !self.view_kind_is_own {
                     self.view_kind = ViewKind::Propagation;
                 }
@@ -68,7 +68,7 @@ impl View {
         commands
     }
 
-    /// Picks a running node, varying between calls.
+    /// Picks a running node. The choice changes each time an operation is applied to the cluster.
     fn pick_running_node(&self) -> Option<u32> {
         let is_up = |node: &u32| self.marks.get(*node as usize).is_some_and(|mark| mark.state.is_up());
         // Start at node 7 to avoid node 0, the writer in most presets. Move on by 17 nodes per operation, so
@@ -78,7 +78,8 @@ impl View {
         (0..nodes).map(|step| (first + step) % nodes).find(is_up)
     }
 
-    /// Applies an operation to the selected node, or prompts for a selection.
+    /// Applies an operation to the selected node. If no node is selected, it shows an error that asks the
+    /// user to select one.
     pub(in crate::lab) fn at_selected(&mut self, operation: impl FnOnce(u32) -> Operation) -> Vec<Command> {
         match self.selected {
             Some(node) => self.perform(operation(node)),
@@ -101,7 +102,7 @@ impl View {
     }
 
     /// Prompts for the second node of the two-node fault `what`. The selected node must be running, because
-    /// the inspector has no input field otherwise.
+    /// the inspector shows the field for the second node only for running nodes.
     pub(in crate::lab) fn prompt_other(&mut self, what: &'static Fault) -> Vec<Command> {
         let is_up = self.state_of_selected().is_none_or(NodeState::is_up);
         if self.selected.is_none() {

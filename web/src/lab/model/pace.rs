@@ -30,7 +30,8 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Records a display frame. `speed` is the ratio of simulated to real time, or `None` while paused.
+    /// Adds the real time since the previous animation frame to the amount that playback must advance by.
+    /// `speed` is the ratio of simulated to real time, or `None` while paused.
     pub fn frame(&mut self, real_ms: f64, speed: Option<f64>) {
         let passed_ms = self.last_ms.map_or(0.0, |last| (real_ms - last).clamp(0.0, FRAME_MS_MAX));
         self.last_ms = Some(real_ms);
@@ -42,8 +43,8 @@ impl Pace {
         }
     }
 
-    /// Returns the simulated time to which the worker should advance, and subtracts that advance from the
-    /// backlog. Returns `None` if the backlog is less than a microsecond.
+    /// Returns the simulated time to which the worker should advance, and treats that time as requested.
+    /// Returns `None` if playback is due to advance by less than a microsecond.
     pub fn take(&mut self, now_us: u64) -> Option<u64> {
         let whole = self.due_us.floor();
         if whole < 1.0 {
@@ -53,7 +54,8 @@ impl Pace {
         Some(now_us + whole as u64)
     }
 
-    /// Returns `true` if the text panels are due for a refresh, and if so restarts the refresh interval.
+    /// Returns `true` if it is time to request new data for the panels and tables, and if so restarts the
+    /// refresh interval.
     pub fn wants_text(&mut self, real_ms: f64) -> bool {
         let wants = self.text_at_ms.is_none_or(|at| real_ms - at >= TEXT_EVERY_MS);
         if wants {
@@ -80,14 +82,14 @@ impl Pace {
         (self.reached > 0.0 && self.reached < 0.8).then_some(self.reached)
     }
 
-    /// Resets the pacing for a new run.
+    /// Resets the playback timing for a new simulation.
     pub fn restart(&mut self) {
         self.due_us = 0.0;
         self.reached = 1.0;
     }
 }
 
-/// Minimum on-screen time for a message's movement to be visible.
+/// Minimum real time for which a message must be on screen for the user to see it move, in microseconds.
 const VISIBLE_US: f64 = 300_000.0;
 
 /// Limits the playback `speed` so that a message that takes `travels_us` to arrive is on screen long enough

@@ -1,4 +1,5 @@
-//! Predefined runs that each demonstrate one concept, with a setup, a script and a description.
+//! Presets: predefined simulations that each demonstrate one concept. Each has cluster settings, a script of
+//! timed operations and a description.
 
 use crate::draw::views::ViewKind;
 use crate::lab::model::pace::SPEED_DEFAULT;
@@ -14,12 +15,13 @@ pub struct Preset {
     pub title: &'static str,
     /// The description shown to the user: what happens in the preset and what to look for.
     pub text: &'static str,
-    /// The preferred view, if not the default.
+    /// The visualisation that suits this preset best; `None` for the default one.
     pub view_kind: Option<ViewKind>,
     /// The initial playback speed, as a base-10 exponent; 0 is real time.
     pub speed: f64,
     pub setup: Setup,
-    /// Operations and their times, in microseconds from the start.
+    /// The operations that the preset applies to the cluster, each with its time in microseconds from the
+    /// start.
     pub script: Vec<(u64, Operation)>,
 }
 
@@ -50,7 +52,8 @@ pub fn find(name: &str) -> Option<&'static Preset> {
     all().iter().find(|preset| preset.name == name)
 }
 
-/// Adapts a script to a cluster of `nodes` nodes.
+/// Adapts scripted operations to a cluster of `nodes` nodes. Partitions and zones are resized, and operations
+/// on nodes that do not exist are dropped.
 pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
     let fits = |(at_us, operation): &(u64, Operation)| {
         let operation = match operation {
@@ -66,7 +69,7 @@ pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operatio
     script.iter().filter_map(fits).collect()
 }
 
-/// Returns the operations that are valid unchanged with `nodes` nodes.
+/// Returns the operations in `script` that refer only to nodes that exist in a cluster of `nodes` nodes.
 pub fn possible_with(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
     let is_possible = |(_, operation): &&(u64, Operation)| match operation {
         Operation::Cut(cut) => cut.iter().all(|node| *node < nodes),
@@ -122,8 +125,8 @@ fn setup(strategy: Strategy, nodes: &str) -> Setup {
     Setup { strategy, ..Setup::default() }.with(Field::Nodes, nodes)
 }
 
-/// Returns a setup with fixed latency, so that a write always reaches a node first over the route with the
-/// fewest hops.
+/// Returns cluster settings with fixed latency, so that a write always reaches a node first over the route
+/// with the fewest hops.
 fn steady(strategy: Strategy, nodes: &str) -> Setup {
     Setup { variation: Variation::Fixed, ..setup(strategy, nodes) }
 }
@@ -374,7 +377,7 @@ mod tests {
         }
     }
 
-    /// A preset's run that can be inspected as it advances.
+    /// A running simulation of a preset, which a test can advance and inspect.
     struct Watched {
         machine: SimWorker,
         now_us: u64,
@@ -421,7 +424,7 @@ mod tests {
         assert_eq!(learned(&mut Watched::new(moved)), Some((2_400_000, 1)));
     }
 
-    /// Returns the number of nodes that see `of` with `status`.
+    /// Returns the number of nodes whose member list shows node `of` with `status`.
     fn believing(frame: &Frame, of: u32, status: Status) -> usize {
         let ViewData::Beliefs(matrix) = &text(frame).shown else { panic!("expected the membership matrix") };
         let column = matrix.cells.chunks(matrix.columns as usize).map(|row| row[of as usize]);

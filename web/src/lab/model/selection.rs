@@ -36,7 +36,7 @@ impl View {
         }
     }
 
-    /// Applies the URL's view state. Omitted values use their defaults.
+    /// Applies the visualisation and selection from a URL query. Omitted parameters use their defaults.
     pub(in crate::lab) fn go_to(&mut self, view_query: ViewQuery) -> Vec<Command> {
         if view_query.story != self.story_step() {
             let commands = self.dispatch(Action::Story(view_query.story.map_or(Move::Close, Move::To)));
@@ -50,15 +50,16 @@ impl View {
         }
         self.write = view_query.write;
         if view_query.selected != self.selected {
-            // Discard the report request that `select` returns, because this function ends with its own
-            // request.
+            // `select` returns a command that requests a report from the worker. Discard it, because this
+            // function requests a report at its end anyway.
             let _ = self.select(view_query.selected);
         }
         self.beliefs = view_query.beliefs && self.selected.is_some();
         self.request_report()
     }
 
-    /// Returns the view state for the URL and for links.
+    /// Returns the current visualisation and selection as query parameters, for the address bar and for
+    /// shared URLs.
     pub fn view_query(&self) -> ViewQuery {
         ViewQuery {
             view_kind: Some(self.view_kind),

@@ -1,5 +1,5 @@
-//! Keeps the settings panel consistent with the current time and branch, because settings can change during a
-//! run.
+//! Keeps the settings panel consistent with the playback position. Settings can change during a simulation,
+//! so they depend on the time and on which alternative history is being played.
 
 use crate::lab::model::state::View;
 use crate::lab::wire::protocol::Operation;
@@ -8,7 +8,8 @@ use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
 impl View {
-    /// Returns the gossip and network settings in effect at `at_us` in the run's current history.
+    /// Returns the gossip and network settings that are in effect at simulated time `at_us`, in the history
+    /// that is being played.
     pub(in crate::lab) fn set_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
         let mut set = self.history.begun?;
         for (_, operation) in self.series.operations().iter().take_while(|(done_us, _)| *done_us <= at_us) {
@@ -33,12 +34,12 @@ impl View {
             return;
         }
         (scenario.tuning, scenario.network) = (tuning, network);
-        // Prefer the form values that the user entered. Settings from a script or a shared URL were never
-        // entered, so derive form values for them.
+        // If the user entered these settings earlier, restore the text exactly as it was typed. Settings from
+        // a script or a shared URL were never typed, so generate the field values for them.
         let stood = self.history.of(tuning, network).cloned();
         if let Some(setup) = stood.or_else(|| self.setup.tuned(tuning, network)) {
-            // Keep the node count and seed. They cannot change during a run, so any edits to them are meant
-            // for the next run.
+            // Keep the node count and random seed that are in the settings panel. They cannot change during a
+            // simulation, so any edits to them are meant for the next one.
             let kept = [Field::Nodes, Field::Seed].map(|field| (field, self.setup.text(field).to_owned()));
             self.setup = kept.into_iter().fold(setup, |setup, (field, text)| setup.with(field, text));
             self.errors.clear();

@@ -1,13 +1,14 @@
-//! The setups that were used during a run, so that a seek can restore the settings panel.
+//! Remembers the values that the settings panel had during a simulation, so that a seek can restore them.
 
 use crate::lab::wire::setup::Setup;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
-/// Maximum number of setups remembered per run. Each keystroke in the settings panel can add one.
+/// Maximum number of settings panel states remembered per simulation. Each keystroke in the panel can add
+/// one.
 const SETUPS_MAX: usize = 256;
 
-/// The setups used during a run.
+/// The successive values of the settings panel during one simulation.
 #[derive(Clone, Debug, Default)]
 pub(in crate::lab) struct History {
     pub(super) begun: Option<(Tuning, Network)>,
@@ -15,14 +16,14 @@ pub(in crate::lab) struct History {
 }
 
 impl History {
-    /// Records the initial setup of a new run.
+    /// Records the settings panel's values at the start of a new simulation.
     pub(in crate::lab) fn begin(&mut self, setup: &Setup) {
         self.setups.clear();
         self.begun = meant(setup);
         self.note(setup);
     }
 
-    /// Records a change of setup.
+    /// Records the settings panel's values after the user has changed them.
     pub(in crate::lab) fn note(&mut self, setup: &Setup) {
         if self.setups.len() == SETUPS_MAX {
             self.setups.remove(0);

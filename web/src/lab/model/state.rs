@@ -23,84 +23,92 @@ use crate::ui::event_text::{Filter, Line};
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 
-/// The simulated time at which autoplay starts, just before the first preset's write at 0.5 s.
+/// The simulated time at which automatic playback starts when the Lab opens. It is just before the default
+/// preset's write at 0.5 s.
 const SHOW_FROM_US: u64 = 400_000;
 
 /// Rows per table page, which keeps large tables responsive.
 pub const ROWS_PER_PAGE: u32 = 100;
 
-/// The selectable durations of the sequence diagram, with their labels.
+/// The time window lengths that the user can choose for the sequence diagram, with their labels.
 pub const WINDOWS: [(u64, &str); 4] =
     [(250_000, "0.25 s"), (1_000_000, "1 s"), (4_000_000, "4 s"), (16_000_000, "16 s")];
 
-/// The name of a setup that is not a preset.
+/// The name used in place of a preset name if the simulation does not come from a preset.
 pub(in crate::lab) const OWN: &str = "Custom setup";
 
-/// The result of opening a URL that encodes a shared run.
+/// The result of opening a URL that encodes a shared simulation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkNote {
-    /// The shared run was restored completely. The value is its number of operations.
+    /// The simulation in the shared URL was restored completely. The value is its number of operations.
     Opened(usize),
-    /// The shared run was restored only in part. The string describes what is missing.
+    /// The simulation in the shared URL was restored only in part. The string describes what is missing.
     Partly(String),
-    /// The shared run could not be opened. The string gives the reason.
+    /// The simulation in the shared URL could not be opened. The string gives the reason.
     Refused(String),
 }
 
-/// All displayed state except the animation.
+/// The Lab's UI state: everything that it displays, except the animation in the cluster diagram.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// The values shown in the settings panel.
     pub setup: Setup,
     pub errors: Errors,
-    /// The preset on which the setup is based.
+    /// The name of the preset (a predefined simulation) from which the current settings were loaded.
     pub preset: &'static str,
     pub changed: bool,
     pub(in crate::lab) script: Vec<(u64, Operation)>,
-    /// Whether `script` must be replayed unchanged, as for a shared run, instead of being adapted to the
-    /// cluster size.
+    /// Whether the operations in `script` must be replayed unchanged, as for a simulation from a shared URL,
+    /// instead of being adapted to the cluster size.
     pub(in crate::lab) script_is_exact: bool,
-    /// The run's initial setup.
+    /// The settings with which the current simulation started.
     pub(in crate::lab) began_as: Setup,
-    /// The number of the run that was opened from a shared URL, if any.
+    /// The value that `run` had for the simulation that was opened from a shared URL, if any.
     pub linked: Option<u32>,
-    /// Whether a run opened from a shared URL is still seeking to the URL's time. Meanwhile, setting changes
-    /// come from the run's script, so the settings panel must be updated to match.
+    /// Whether a simulation opened from a shared URL is still seeking to the time stored in that URL.
+    /// Meanwhile, the replayed operations can change settings, so the settings panel must be updated to
+    /// match.
     pub(in crate::lab) seeking_link: bool,
     /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
-    /// A description of the real cluster that this setup models, if any.
+    /// A description of the real cluster that this simulation models, if any.
     pub model_of: Option<String>,
     /// Whether this state belongs to the Replay section, which plays recordings instead of simulating.
     pub(in crate::lab) is_replay: bool,
-    /// The run number assigned to the last recording file that was sent to the worker.
+    /// The ID assigned to the last recording file that was sent to the worker. It matches the worker's
+    /// response to that file.
     pub(in crate::lab) file_sent: u32,
     /// The open recording.
     pub replay: Option<Rc<RecordingSummary>>,
     /// The name and error of a file that failed to open.
     pub not_opened: Option<(String, String)>,
-    /// The name shown in the preset list if the setup does not come from a preset.
+    /// The name shown in the preset selector if the simulation does not come from a preset.
     pub own_name: String,
-    /// The scenario, with the current tuning and network settings.
+    /// The simulator's description of the current cluster, updated whenever its gossip or network settings
+    /// change.
     pub scenario: Option<Scenario>,
     /// The earlier values of the settings panel, which are restored when seeking backwards.
     pub(in crate::lab) history: History,
-    /// The number that identifies the current run. It increases with each new run or recording.
+    /// The number that identifies the current simulation or recording. It increases each time one is started
+    /// or opened.
     pub run: u32,
-    /// The run number in the worker's last report. It lags behind `run` while a new run is starting.
+    /// The ID of the simulation that the worker's last report described. It differs from `run` until the
+    /// worker has started a newly requested simulation.
     pub(in crate::lab) reported_run: u32,
     pub playing: bool,
-    /// Whether the first preset is autoplaying for a returning visitor.
+    /// Whether the default preset is playing automatically, as it does when a user who has already seen the
+    /// tutorial opens the Lab.
     pub is_autoplay: bool,
     /// The user's progress in the step-by-step tutorial, while it is open.
     pub(in crate::lab) story: Option<Story>,
-    /// The time at which playback pauses automatically.
+    /// The simulated time at which playback pauses automatically, in microseconds.
     pub(in crate::lab) stops_us: Option<u64>,
-    /// The simulated time that a seek or round step in progress must reach.
+    /// The simulated time that the worker has yet to reach to complete a seek, or a step of one gossip round.
     pub goal_us: Option<u64>,
-    /// A seek target not yet sent to the worker.
+    /// The simulated time that the user wants to seek to, until that request has been sent to the worker.
     pub seek_us: Option<u64>,
-    /// The furthest time that playback has reached on the current branch of the run's history.
+    /// The furthest simulated time that playback has reached in the history that is being played, in
+    /// microseconds.
     pub end_us: u64,
     pub branches: Vec<Branch>,
     /// The index in `branches` of the alternative history that is being played.
@@ -113,7 +121,7 @@ pub struct View {
     /// The state of each node in the worker's last report.
     pub(in crate::lab) marks: Vec<Mark>,
     pub view_kind: ViewKind,
-    /// Whether the user chose `view_kind`.
+    /// Whether the user chose the visualisation in `view_kind`, as opposed to it being the default.
     pub view_kind_is_own: bool,
     /// The duration shown by the sequence diagram, in microseconds.
     pub window_us: u64,
@@ -134,7 +142,8 @@ pub struct View {
     pub side: Side,
     /// Whether the time bar shows the buttons for stepping through events and rounds.
     pub steps: bool,
-    /// Whether the selected node's membership view is shown.
+    /// Whether nodes are drawn with their status in the selected node's member list, instead of their actual
+    /// state.
     pub beliefs: bool,
     pub form: Form,
     pub filter: Filter,
@@ -142,13 +151,14 @@ pub struct View {
     pub page: u32,
     /// The simulated time of the worker's last report, in microseconds.
     pub now_us: u64,
-    /// The propagation of the latest write.
+    /// How far the latest write has spread through the cluster.
     pub spread: Spread,
-    /// The number of partition groups.
+    /// The number of groups into which network partitions have split the cluster.
     pub parts: u32,
-    /// The network fault symbols that the cluster diagram currently uses, for its legend.
+    /// The kinds of network fault that the cluster diagram currently shows, so that its legend can explain
+    /// them.
     pub signs: PathSymbols,
-    /// Whether the recording leaves it unknown for some node whether it has the highlighted write.
+    /// Whether the open recording lacks the data to tell if some node has received the highlighted write.
     pub has_unknown: bool,
     /// The number of messages in flight.
     pub in_transit: u32,
@@ -158,12 +168,12 @@ pub struct View {
     pub detail: Option<Box<Detail>>,
     /// The rows on the visible page of the node table.
     pub rows: Vec<Row>,
-    /// The most suspected node and the number of nodes that suspect it.
+    /// The node that the most peers suspect of having failed, and the number of those peers.
     pub suspect: Option<(rumormill_core::NodeId, u32)>,
     pub log: Log,
     /// The samples and operations that the time bar's chart shows.
     pub series: Series,
-    /// Why the last action was rejected.
+    /// The error message that explains why the user's last action was rejected.
     pub refused: Option<String>,
     pub help: bool,
     /// Whether the performance meter is visible.
@@ -173,8 +183,8 @@ pub struct View {
 }
 
 impl View {
-    /// Returns the initial state, paused at the start of the first preset, and the commands that start the
-    /// run.
+    /// Returns the initial state, paused at the start of the default preset, and the worker commands that
+    /// start its simulation.
     pub fn new() -> (Self, Vec<Command>) {
         let preset = &presets::all()[0];
         let mut view = Self {
@@ -255,8 +265,9 @@ impl View {
             Action::Fork => {}
             Action::Branch(branch) => {
                 self.pause_playback();
-                // The worker may not reach the same time on the other branch in one command. Set a goal, so
-                // that the UI keeps advancing until it does.
+                // After switching to another history, the worker may need more than one command to reach the
+                // current time in it. Set `goal_us`, so that the UI keeps sending commands until the worker
+                // gets there.
                 let end_us = self.branches.get(branch as usize).map_or(0, |branch| branch.end_us);
                 self.goal_us = Some(self.now_us.min(end_us));
                 return vec![Command::Switch { branch, look: self.look() }];
@@ -373,7 +384,7 @@ impl View {
         self.name(node).map_or_else(String::new, |name| name.to_string())
     }
 
-    /// Returns the plan for a sweep, which repeats the current scenario with many random seeds.
+    /// Returns the parameters for repeating the current simulation with many random seeds.
     pub fn plan(&self) -> Option<Plan> {
         let scenario = self.scenario.as_ref()?;
         Some(Plan::new(scenario, &self.script_for(scenario.nodes)))
@@ -389,13 +400,14 @@ impl View {
         match () {
             () if !self.has_run() => ClusterStatus::Nothing,
             () if self.reported_run == self.run => ClusterStatus::of(&self.spread),
-            // The worker has not reported the run yet, or failed to start it.
+            // The worker has not reported on this simulation yet, or failed to start it.
             () if self.refused.is_none() => ClusterStatus::Starting,
             () => ClusterStatus::Nothing,
         }
     }
 
-    /// Returns the traffic from the latest write until it reached all nodes, or until now.
+    /// Returns the cluster's traffic from the time of the latest write until that write reached all nodes, or
+    /// until now if it is still spreading.
     pub fn of_change(&self) -> Option<Sent> {
         let since_us = self.spread.since_us?;
         let complete_us = self.spread.complete_us;
@@ -415,7 +427,7 @@ impl View {
         })
     }
 
-    /// Returns the strategy's broadcast tree, if it has one.
+    /// Returns the broadcast tree of the current gossip strategy, or `None` if that strategy uses no tree.
     pub fn tree(&self) -> Option<BroadcastTree> {
         BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count() > 1)
     }
@@ -425,12 +437,13 @@ impl View {
         scale_us(self.replay.is_some(), self.end_us.max(self.now_us))
     }
 
-    /// Returns `true` if the run is at its start with no operations applied.
+    /// Returns `true` if the simulation is at time zero and no operation has been applied.
     pub fn is_fresh(&self) -> bool {
         self.now_us == 0 && self.series.operations().is_empty()
     }
 
-    /// Returns `true` if the setup's node count or seed differs from the run's.
+    /// Returns `true` if the node count or random seed in the settings panel differs from that of the running
+    /// simulation.
     pub fn wants_new_run(&self) -> bool {
         let asked = self.setup.scenario().ok();
         let asked = asked.map(|asked| (asked.nodes, asked.seed));
@@ -442,19 +455,20 @@ impl View {
         (self.is_autoplay, self.stops_us) = (false, None);
     }
 
-    /// Autoplays the first preset from just before its write until the write has reached all nodes.
+    /// Plays the default preset automatically, from just before its scripted write until that write has
+    /// reached all nodes.
     pub fn begin_autoplay(&mut self) {
         self.play_from(SHOW_FROM_US);
         self.is_autoplay = true;
     }
 
-    /// Plays a new run, skipping to `from_us`.
+    /// Starts playing a new simulation, skipping ahead to the simulated time `from_us`.
     pub fn play_from(&mut self, from_us: u64) {
         (self.playing, self.goal_us) = (self.has_run(), (from_us > 0).then_some(from_us));
     }
 
-    /// Plays a run that was opened from a shared URL from its start to the URL's time, instead of seeking
-    /// there.
+    /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,
+    /// instead of jumping there.
     pub fn play_link(&mut self) {
         (self.playing, self.slow_motion, self.speed) = (true, true, presets::REAL_TIME);
         self.stops_us = self.seek_us.take();

@@ -14,7 +14,7 @@ use crate::ui::event_text::Topic;
 use rumormill_core::Strategy;
 use std::cell::Cell;
 
-/// The worker of the Lab or of Replay.
+/// The worker under test: either the Lab's simulator or the player for recordings.
 enum Worker {
     Simulates(Box<SimWorker>),
     Plays(Box<Player>),
@@ -527,7 +527,7 @@ fn branch_switch_completes_on_slow_machine() {
     assert_eq!((pair.view.branch, pair.view.now_us), (0, 4_000_000));
 }
 
-/// Returns the URL query that shares the current run.
+/// Returns the URL query that encodes the current simulation for sharing.
 fn link(pair: &mut Pair) -> String {
     let Report::Record(record) = pair.worker.execute(Command::Record) else { panic!("a run is open") };
     write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us })
@@ -584,7 +584,8 @@ fn linked_run_shows_settings_at_link_time() {
     };
     assert_eq!(shown(&other), shown(&pair));
     assert!(!other.view.seeking_link && other.view.recipe() == pair.view.recipe());
-    // After the shared run has been restored, the user's own edits take effect in the settings panel again.
+    // Once the simulation in the shared URL has been restored, the settings panel must keep the user's own
+    // edits again.
     other.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
     other.play(1);
     assert_eq!(shown(&other).1.strategy, Strategy::Tree);

@@ -23,7 +23,8 @@ pub enum ClusterStatus {
     /// All running nodes have the same state.
     Converged,
     Partitioned,
-    /// Some nodes lack a write, and none is in flight to them.
+    /// Some nodes lack a write and will not receive it: no message with writes is pending, and the gossip
+    /// strategy has no anti-entropy repair.
     Diverged,
 }
 
@@ -42,8 +43,8 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns the text of the status indicator. Individually blocked paths do not count as a partition, so
-    /// their number is appended to the status.
+    /// Returns the text of the cluster status indicator. Blocked paths between single pairs of nodes do not
+    /// count as a partition, so their number is appended to the text.
     pub fn words(self, spread: &Spread) -> String {
         let words = self.words_of(spread);
         match spread.paths_cut {

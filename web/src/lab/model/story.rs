@@ -14,11 +14,12 @@ use rumormill_core::Strategy;
 /// The number of steps in the tutorial.
 pub const STEPS: u8 = SCENES[SCENES.len() - 1].step;
 
-/// The playback speed for scenes with several round trips, as a base-10 exponent.
+/// The playback speed for tutorial scenes that show several network round trips, as a base-10 exponent; 0 is
+/// real time.
 const CALM: f64 = -0.55;
 
-/// The simulated time allowed for the preceding scene to finish, when the user jumps to a scene that rewinds
-/// the run.
+/// The simulated time that a tutorial scene is given to finish, in microseconds. It is used when the user
+/// jumps to a scene that rewinds the simulation, because the preceding scene must be simulated first.
 const RESULT_US: u64 = 3_000_000;
 
 /// One scene of the tutorial: its operations, view and caption. Each numbered step has one or more scenes.
@@ -28,16 +29,17 @@ struct Scene {
     title: &'static str,
     /// The label of the button that leads to this scene.
     button: &'static str,
-    /// The simulated time at which the scene starts, in milliseconds. If it is before the previous scene, the
-    /// run rewinds and starts an alternative history.
+    /// The simulated time at which the scene starts, in milliseconds. If it is earlier than the previous
+    /// scene, the simulation rewinds and starts an alternative history.
     at_ms: u64,
-    /// The scene's gossip strategy. If it differs from the previous scene's, a new run starts.
+    /// The scene's gossip strategy. If it differs from the previous scene's, a new simulation starts.
     strategy: Strategy,
     view_kind: ViewKind,
     speed: f64,
     operations: fn() -> Vec<Operation>,
     is_over: fn(&View) -> bool,
-    /// The caption during playback; `result` produces the caption afterwards.
+    /// The caption shown while this scene is playing. Once the scene has ended, the text from `result`
+    /// replaces it.
     during: &'static str,
     result: fn(&View, &Story) -> String,
 }
@@ -306,8 +308,8 @@ impl View {
         commands
     }
 
-    /// Starts a new run that replays the operations of the scenes before `scene`, so that the user can jump
-    /// to it.
+    /// Starts a new simulation that replays the operations of the tutorial scenes before `scene`, so that the
+    /// user can jump to that scene.
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
         let Scene { strategy, at_ms, .. } = SCENES[scene];
         let before = SCENES[..scene].iter().filter(|before| before.strategy == strategy);
@@ -357,8 +359,8 @@ impl View {
         Some(commands)
     }
 
-    /// Interrupts the tutorial if `action` changes the time or the run, because the captions would no longer
-    /// match the simulation.
+    /// Interrupts the tutorial if `action` changes the playback position or the simulation, because the
+    /// tutorial's captions would no longer match what is shown.
     pub(super) fn leave_story_for(&mut self, action: &Action) {
         use Action as A;
         let Some(story) = &mut self.story else { return };

@@ -16,8 +16,8 @@ pub(super) enum Phase {
     CatchingUp,
     /// The simulation is seeking to the time at which the current tutorial scene starts.
     Seeking,
-    /// Waiting for the worker to apply the scene's operations. The value is the total number of applied
-    /// operations to wait for.
+    /// The tutorial is waiting for the worker to apply the current scene's operations. The value is the total
+    /// number of operations that the simulation will have applied by then.
     Acting(usize),
     Playing,
     Over,
@@ -31,7 +31,7 @@ pub enum Move {
     /// Goes to a step, numbered from 1.
     To(u8),
     Next,
-    /// Closes the tutorial. The run is kept, unless it uses the random strategy, which the last step shows
-    /// only for comparison.
+    /// Closes the tutorial. Its simulation stays open, unless it uses the random gossip strategy, which the
+    /// last step shows only for comparison.
     Close,
 }

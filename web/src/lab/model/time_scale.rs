@@ -1,4 +1,4 @@
-//! The time bar's scale, fork marks and labels.
+//! Computes the time bar's scale, its labels, and the marks that show where alternative histories begin.
 
 use crate::format::seconds;
 use crate::lab::wire::protocol::Branch;
@@ -21,13 +21,13 @@ pub fn scale_us(recorded: bool, end_us: u64) -> u64 {
     if recorded { recorded_span_us(end_us) } else { span_us(end_us) }
 }
 
-/// Returns a recording's duration, rounded up to a slider step.
+/// Returns a recording's duration `end_us`, rounded up to the resolution of the time slider.
 fn recorded_span_us(end_us: u64) -> u64 {
     end_us.div_ceil(STEP_US).max(1) * STEP_US
 }
 
-/// Returns the times at which the current branch of the history and its children were forked, as percentages
-/// of the time bar's width.
+/// Returns the times at which the current history diverges from its parent, and at which other histories
+/// diverge from it. Each is a percentage of the time bar's width.
 pub fn forks(branches: &[Branch], current: u32, span_us: u64) -> Vec<f64> {
     let begins_here = |(at, branch): &(usize, &Branch)| {
         branch.parent == Some(current) || (*at as u32 == current && branch.parent.is_some())
@@ -43,7 +43,7 @@ pub fn branch_label(branch: &Branch) -> String {
     }
 }
 
-/// Returns the slider's value text for screen readers.
+/// Returns the text that screen readers announce for the time slider's position.
 pub fn value_text(now_us: u64, end_us: u64) -> String {
     format!("{} of {} played", seconds(now_us), seconds(end_us))
 }

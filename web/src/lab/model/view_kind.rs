@@ -3,7 +3,7 @@
 pub use crate::draw::views::ViewKind;
 use crate::route;
 
-/// The view parameters of a URL query.
+/// The URL query parameters that store the chosen visualisation and selection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ViewQuery {
     /// `view=`: the visualisation of the cluster, such as the ring or the table.
@@ -12,7 +12,7 @@ pub struct ViewQuery {
     pub selected: Option<u32>,
     /// `write=`: the number of the write whose propagation is highlighted; `None` for the latest write.
     pub write: Option<u64>,
-    /// `beliefs=on`: whether to show the selected node's membership view.
+    /// `beliefs=on`: whether nodes are drawn with their status in the selected node's member list.
     pub beliefs: bool,
     /// `story=`: the tutorial step. If it is set, the step determines the view and the other parameters are
     /// omitted.
@@ -35,7 +35,7 @@ impl ViewQuery {
         }
     }
 
-    /// Replaces the view parameters in `query`.
+    /// Returns `query` with its visualisation and selection parameters replaced by these values.
     pub fn write(&self, query: &str) -> String {
         if let Some(step) = self.story {
             return format!("story={step}");

@@ -16,7 +16,8 @@ pub const LANES_MAX: u32 = 30;
 const LANES_OF_SOME: usize = 20;
 
 impl View {
-    /// Returns the options for a full worker report, including the data for the text panels.
+    /// Returns the options that request a full report from the worker, including the data for panels and
+    /// tables.
     pub fn look(&self) -> ReportOptions {
         let rows = (self.view_kind == ViewKind::Table).then_some((self.page * ROWS_PER_PAGE, ROWS_PER_PAGE));
         ReportOptions {
@@ -46,13 +47,13 @@ impl View {
         }
     }
 
-    /// Returns `true` if the strategy uses a broadcast tree.
+    /// Returns `true` if the current gossip strategy uses a broadcast tree.
     pub fn has_tree(&self) -> bool {
         self.tree().is_some() || self.strategy() == Some(Strategy::Plumtree)
     }
 
-    /// Returns the visualisation to draw. If the tree view is selected but the strategy has no tree, the
-    /// propagation view replaces it.
+    /// Returns the visualisation to draw. If the user selected the broadcast tree but the gossip strategy has
+    /// none, the view of a write's actual route replaces it.
     pub fn view_kind_shown(&self) -> ViewKind {
         if self.view_kind == ViewKind::Tree && !self.has_tree() {
             ViewKind::Propagation
@@ -94,7 +95,7 @@ impl View {
         lanes
     }
 
-    /// Returns the view's caption, if it needs one.
+    /// Returns the caption that explains the current visualisation, if it needs one.
     pub fn caption(&self, ring_rows: u32) -> Option<String> {
         let believer = self
             .selected
@@ -154,8 +155,8 @@ impl View {
         format!("{of}. {} to {last} of {}", self.display_name(first), group(u64::from(nodes)))
     }
 
-    /// Returns the value and label of each option in the selector for the highlighted write. The first option
-    /// always selects whichever write is the latest.
+    /// Returns the value and label of each option in the drop-down list that chooses which write to
+    /// highlight. The first option always selects whichever write is the latest.
     pub fn write_choices(&self) -> Vec<(String, String)> {
         let mut choices = vec![(String::new(), "latest write".to_owned())];
         choices.extend(self.writes.iter().map(|write| {

@@ -1,5 +1,5 @@
-//! Derives zones and moved nodes from the applied operations. A node's drawn distance from its zone is
-//! proportional to its extra latency.
+//! Computes the layout of the zone view, which groups nodes by network zone. The user can drag a node out of
+//! its zone, which adds latency in proportion to the distance.
 
 use crate::draw::layout::Point;
 use crate::draw::zones::{Discs, Outlier, Zones};
@@ -12,7 +12,8 @@ use crate::lab::wire::protocol::Operation;
 const RADIUS_US: f32 = 600_000.0;
 const AWAY_MAX_US: u64 = 2_000_000;
 
-/// Returns a node's zone. Nodes beyond `sizes` form an additional zone.
+/// Returns the index of the zone that contains `node`. Zones are filled in node order with the node counts in
+/// `sizes`, and any remaining nodes form an additional zone.
 fn zone_of(node: u32, sizes: &[u32]) -> usize {
     let mut end = 0;
     let is_behind = |size: &&u32| {
@@ -23,7 +24,7 @@ fn zone_of(node: u32, sizes: &[u32]) -> usize {
 }
 
 impl View {
-    /// Returns the current zone sizes and the latency between zones.
+    /// Returns the current number of nodes in each zone, and the latency between zones in microseconds.
     fn zone_sizes(&self) -> (&[u32], u64) {
         let set = self.done().filter_map(|operation| match operation {
             Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
@@ -36,7 +37,8 @@ impl View {
         zone_of(self.nodes().saturating_sub(1), self.zone_sizes().0) + 1
     }
 
-    /// Returns the zones to draw. `moving` is the pending move of a node that the user is dragging.
+    /// Returns the zones to draw. If the user is dragging a node, `moving` is the `Move` operation that
+    /// releasing it would apply.
     pub fn zones(&self, moving: Option<&Operation>) -> Zones {
         let (sizes, latency_us) = self.zone_sizes();
         let zones: Vec<usize> = (0..self.nodes()).map(|node| zone_of(node, sizes)).collect();
@@ -66,7 +68,8 @@ impl View {
         Zones { titles: (0..count).map(title).collect(), of_nodes: zones, outliers: outliers.collect() }
     }
 
-    /// Returns the move that places `node` at `at`. A position inside its zone removes the extra latency.
+    /// Returns the `Move` operation for dragging `node` to the position `at`. The further the node is outside
+    /// its zone, the more latency it gains. Inside its zone, it has no extra latency.
     pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
         let center =
             *discs.centers.get(zone_of(node, self.zone_sizes().0)).filter(|_| node < self.nodes())?;

@@ -1,4 +1,4 @@
-//! The inspected node's timers and other nodes' views of it.
+//! The parts of the node inspector that show a node's timers, and its status in other nodes' member lists.
 
 use crate::format::{group, seconds};
 use crate::lab::panel::node_state::belief_cell;

@@ -1,4 +1,4 @@
-//! The events of a run or recording up to the current time.
+//! The panel that lists the events of a simulation or recording up to the playback position.
 
 use crate::format::seconds;
 use crate::lab::model::action::Action;

@@ -1,4 +1,5 @@
-//! The default side panel: the preset's description, quick actions and main settings.
+//! The default side panel. It shows the current preset's description, the actions that need no selected node,
+//! and the most common settings.
 
 use crate::compare::cases;
 use crate::lab::model::action::{Action, QuickAction, Side};
@@ -13,11 +14,12 @@ use yew::prelude::*;
 pub struct HomePanelProps {
     pub setup: Setup,
     pub errors: Errors,
-    /// The preset on which the setup is based.
+    /// The name of the preset (a predefined simulation) from which the current settings were loaded.
     pub preset: &'static str,
-    /// The panel's title if the setup does not come from a preset.
+    /// The panel's title if the simulation does not come from a preset.
     pub own_name: String,
-    /// Whether the user has changed the node count or seed, which takes effect only in a new run.
+    /// Whether the user has changed the node count or random seed, which takes effect only in a new
+    /// simulation.
     pub wants_new_run: bool,
     /// Whether the network has a partition or a blocked path that the user can heal.
     pub is_cut: bool,
@@ -86,7 +88,7 @@ fn way(label: &'static str, testid: &'static str, side: Side, on: &Callback<Acti
     ui::way(label, testid, onclick)
 }
 
-/// Renders the Back button of a secondary panel.
+/// Renders the button that closes the current side panel and returns to the previous one.
 pub(in crate::lab) fn back(on: &Callback<Action>) -> Html {
     ui::back("side-back", on.reform(|()| Action::Back))
 }

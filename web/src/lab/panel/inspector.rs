@@ -81,7 +81,7 @@ fn write_form(form: &Form, on: &Callback<Action>) -> Html {
     }
 }
 
-/// Renders any process, clock and path faults.
+/// Renders the faults injected into a node's process, clock and network paths, if any.
 fn trouble(detail: &Detail) -> Html {
     let facts = detail.trouble.facts();
     if facts.is_empty() {
@@ -94,7 +94,8 @@ fn trouble(detail: &Detail) -> Html {
     }
 }
 
-/// Renders the path by which the node received the write, or why it lacks the write.
+/// Renders the route by which the inspected node received the highlighted write, or the reason that it lacks
+/// that write.
 fn knowledge(view: &View, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
@@ -113,7 +114,7 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
     }
 }
 
-/// Describes one hop of a write.
+/// Describes one hop of a write's route: its sender, receiver and time, and why the message was sent.
 fn hop_words(hop: &Hop, display_name: impl Fn(u32) -> String) -> String {
     let how =
         hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));

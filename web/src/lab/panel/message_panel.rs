@@ -1,4 +1,4 @@
-//! The message inspector: cause, contents and delivery status.
+//! The message inspector, which shows why a message was sent, what it contains and whether it was delivered.
 
 use crate::format::{bytes, seconds};
 use crate::lab::model::action::Action;

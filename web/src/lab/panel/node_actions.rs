@@ -42,8 +42,8 @@ pub(in crate::lab) fn node_actions(state: NodeState, form: &Form, on: &Callback<
     }
 }
 
-/// Renders the "Other node" field and the buttons for two-node faults. If the user chose such a fault by
-/// shortcut, submitting the field applies it.
+/// Renders the buttons for faults between two nodes, and the "Other node" field that names the second node.
+/// If the user chose such a fault by keyboard shortcut, submitting the field applies that fault.
 fn with_other(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     let other = on.reform(|event: InputEvent| Action::Other(element::value(&event)));
     let named = on.reform(|event: SubmitEvent| {

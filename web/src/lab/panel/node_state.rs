@@ -1,4 +1,4 @@
-//! Labels and symbols for a node's actual and observed state.
+//! Labels and symbols for a node's actual state, and for its status in another node's member list.
 
 use crate::draw::layout::Point;
 use crate::draw::nodes::{Node, WriteState};
@@ -8,7 +8,7 @@ use crate::ui::Tone;
 use rumormill_core::Status;
 use yew::prelude::*;
 
-/// Returns the badge text for a state.
+/// Returns the label for a node's actual state.
 pub fn state_word(state: NodeState) -> &'static str {
     match state {
         NodeState::Alive => "ALIVE",
@@ -30,7 +30,7 @@ pub fn state_tone(state: NodeState) -> Tone {
     }
 }
 
-/// Renders a member's observed status with its symbol.
+/// Renders a member's status, as another node reports it, with the symbol for that status.
 pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
     let (shape, word) = match believed {
         Some(Status::Alive) => (state_shape(NodeState::Alive, false), "alive"),

@@ -1,4 +1,4 @@
-//! The node table, a text equivalent of the ring view.
+//! The node table, a text alternative to the cluster diagram.
 
 use crate::draw::nodes::WriteState;
 use crate::lab::model::action::Action;

@@ -1,4 +1,5 @@
-//! The cluster view with its view selector, or the table that replaces it.
+//! The Lab's main panel, which shows the cluster as a diagram or a table, with the controls that choose the
+//! visualisation.
 
 use crate::browser::canvas;
 use crate::draw::layout::Point;
@@ -15,7 +16,7 @@ pub enum Pointer {
     Down,
     /// The pointer moved, whether pressed or not.
     Moved,
-    /// The pointer was released or left the view.
+    /// The pointer was released or left the cluster diagram.
     Up,
     Click,
 }
@@ -23,22 +24,24 @@ pub enum Pointer {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct PicturePanelProps {
     pub view_kind: ViewKind,
-    /// The network fault symbols that the diagram currently uses, for its legend.
+    /// The kinds of network fault that the cluster diagram currently shows, so that its legend can explain
+    /// them.
     pub signs: PathSymbols,
-    /// Whether the recording leaves it unknown for some node whether it has the highlighted write.
+    /// Whether the open recording lacks the data to tell if some node has received the highlighted write.
     pub has_unknown: bool,
-    /// Whether the nodes' actual states are known.
+    /// Whether the nodes' actual states are known. They are not in a recording of real nodes, which contains
+    /// only the statuses that the nodes reported.
     pub knows_truth: bool,
     pub nodes: u32,
     /// The preset selector or the recording's file name, shown in the top left corner.
     pub source: Html,
-    /// A hint that tells the user what to do next. It replaces the caption.
+    /// A hint that tells the user what to do next. If present, it is shown instead of `caption`.
     pub hint: Option<AttrValue>,
     /// A caption that explains the current visualisation.
     pub caption: Option<AttrValue>,
-    /// The view selector and options, shown in the right corner.
+    /// The controls that choose and configure the visualisation, shown in the top right corner.
     pub options: Html,
-    /// A description of the selection for screen readers.
+    /// A description of the selected node or message, for screen readers.
     pub selection: AttrValue,
     /// The three stacked canvases of the cluster diagram, bottom first.
     pub canvases: [NodeRef; 3],

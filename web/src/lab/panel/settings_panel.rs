@@ -1,4 +1,4 @@
-//! The settings that are not in the default side panel.
+//! The side panel with the less common simulation settings.
 
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
@@ -14,7 +14,8 @@ pub struct SettingsPanelProps {
     pub errors: Errors,
     /// Whether playback slows down while updates are in flight.
     pub slow_motion: bool,
-    /// Whether the user has changed the node count or seed, which takes effect only in a new run.
+    /// Whether the user has changed the node count or random seed, which takes effect only in a new
+    /// simulation.
     pub wants_new_run: bool,
     pub on: Callback<Action>,
 }

@@ -1,5 +1,5 @@
-//! The statistics panel: traffic counters, theoretical predictions, and the results of repeating the run with
-//! many seeds.
+//! The statistics panel: traffic counters, theoretical predictions, and the results of repeating the
+//! simulation with many random seeds.
 
 use crate::format::{bytes, group};
 use crate::lab::model::action::Action;

@@ -1,4 +1,5 @@
-//! The view selector and view options: the time window and the write by which nodes are coloured.
+//! The controls that choose the visualisation, the sequence diagram's time window, and the write whose
+//! propagation is highlighted.
 
 use crate::format::counted;
 use crate::lab::model::action::{Action, ViewKind};
@@ -64,7 +65,7 @@ fn zones(view: &View, on: &Callback<Action>) -> Html {
     }
 }
 
-/// Renders the selector for the sequence diagram's duration.
+/// Renders the selector for the length of the time window that the sequence diagram shows.
 pub(crate) fn window(
     name: &'static str,
     all: &[(u64, &'static str)],

@@ -32,8 +32,8 @@ pub struct Canvases {
     /// The node names, shortened to fit as labels.
     names: Vec<String>,
     lanes: Vec<u32>,
-    // Each of these fields stores the inputs from which one part was last built. That part is rebuilt only if
-    // its inputs change.
+    // Each of the following fields stores the inputs from which some cached data or a canvas was last built.
+    // That data or canvas is rebuilt only if its inputs change.
     names_of: Option<(u32, usize)>,
     figure_of: Option<(ViewKind, u64)>,
     backdrop_of: Option<(Vec<u8>, Vec<Path>, bool)>,
@@ -53,15 +53,16 @@ pub struct PaintOptions<'a> {
     /// Whether animation is disabled.
     pub still: bool,
     pub theory: Option<&'a TheoryLine>,
-    /// The chart's percentile band, which summarises runs with many seeds.
+    /// The shaded band in the chart, which shows how write propagation varies across simulations with
+    /// different random seeds.
     pub band: Option<&'a Band>,
-    /// A counter that forces a repaint when it changes. It covers changes that have no field here, such as
-    /// the selected node's links or member list.
+    /// A counter that forces a repaint when it changes. It covers changes that the other fields of this
+    /// struct do not capture, such as those to the selected node's links or member list.
     pub revision: u64,
 }
 
 impl Canvases {
-    /// Attaches to the canvases after they are mounted.
+    /// Connects the drawing code to the `<canvas>` elements, once they are in the DOM.
     pub fn attach(&mut self) {
         self.painters
             .iter_mut()
@@ -75,7 +76,7 @@ impl Canvases {
         self.figure.layout.rows
     }
 
-    /// Returns the item at `place`, with a tolerance of `slack` pixels around nodes.
+    /// Returns the node or message drawn at `place`, with a tolerance of `slack` pixels around nodes.
     pub fn hit(
         &self,
         view: &View,
@@ -85,8 +86,8 @@ impl Canvases {
         slack: f32,
     ) -> Option<Hit> {
         match view.view_kind.form() {
-            // During the tutorial, only nodes can be clicked. It asks the user to click a node, and hundreds
-            // of messages would otherwise be in the way.
+            // The tutorial asks the user to click a node, and hundreds of messages would be in the way. While
+            // it is open, therefore, only nodes can be clicked.
             Form::Positions if view.story_step().is_some() => {
                 self.figure.layout.hit(place, slack).map(Hit::Node)
             }
@@ -240,13 +241,14 @@ impl Canvases {
     }
 }
 
-/// Returns the inspected node's membership view, if it replaces the actual states.
+/// Returns each node's status in the selected node's member list, if the user has chosen to see those
+/// statuses instead of the actual states.
 fn beliefs(view: &View) -> Option<&[Option<rumormill_core::Status>]> {
     let detail = view.detail.as_ref().filter(|detail| view.beliefs && Some(detail.node) == view.selected)?;
     Some(detail.inside.as_ref()?.beliefs.as_slice())
 }
 
-/// Stores `key` and returns `true` if it differs from the previous one.
+/// Stores a new cache `key`, and returns `true` if it differs from the stored one.
 fn renew<K: PartialEq>(last: &mut Option<K>, key: K) -> bool {
     last.replace(key) != *last
 }

@@ -1,5 +1,6 @@
 //! The time bar's chart. It shows the fraction of nodes that have the latest write, the theoretical
-//! prediction, the percentile band from runs with many seeds, and a mark for each operation.
+//! prediction of that fraction, its range across simulations with different random seeds, and a mark for each
+//! operation.
 
 use crate::draw::chart::{Plot, area_between};
 use crate::draw::layout::{Point, round_step};
@@ -19,15 +20,16 @@ pub struct Chart<'a> {
     pub now_us: u64,
     /// The simulated time at the chart's right edge, in microseconds.
     pub span_us: u64,
-    /// The fraction of running nodes that have the latest write at `now_us`; `None` if the run has been
-    /// rewound.
+    /// The fraction of running nodes that have the latest write at `now_us`; `None` if the simulation has
+    /// been rewound.
     pub part_now: Option<f32>,
     /// The time of the latest write, if any.
     pub since_us: Option<u64>,
     /// The theoretical curve: microseconds since the latest write, and the fraction of nodes expected to have
     /// it.
     pub theory: Option<&'a [(u64, f32)]>,
-    /// The percentile band from runs with many seeds. Its times are relative to the latest write.
+    /// A shaded band that shows how write propagation varies across simulations with different random seeds.
+    /// Its times are relative to the latest write.
     pub band: Option<&'a Band>,
     pub width: f32,
     pub height: f32,
@@ -36,9 +38,9 @@ pub struct Chart<'a> {
 /// The left and right margin in pixels, slightly more than half the width of the time slider's thumb. It must
 /// match the stylesheet.
 const EDGE: f32 = 10.0;
-/// Top margin for operation labels.
+/// The height reserved above the plot for operation labels, in pixels.
 const TOP: f32 = 18.0;
-/// Bottom margin for the axis.
+/// The height reserved below the plot for the time axis, in pixels.
 const BOTTOM: f32 = 18.0;
 
 /// Returns the chart's drawing layers, bottom first.

@@ -9,8 +9,8 @@ use crate::lab::model::state::View;
 use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
 use rumormill_core::Status;
 
-/// Builds the input for laying out the cluster diagram. `moving` is the pending move of a node that the user
-/// is dragging.
+/// Builds the input for laying out the cluster diagram. If the user is dragging a node, `moving` is the
+/// `Move` operation that releasing it would apply.
 pub fn cluster(view: &View, frame: &Frame, names: &[String], moving: Option<&Operation>) -> Cluster {
     // Build the tree from a node's member list, not from the actual states. A crashed node stays in the
     // broadcast tree until its peers detect the crash.
@@ -62,7 +62,7 @@ pub fn scene(
 }
 
 impl Mark {
-    /// Returns the drawable node at `at`.
+    /// Returns the description from which this node is drawn at the position `at`.
     pub fn node(self, at: Point) -> Node {
         let state = match self.state {
             NodeState::Alive => State::Alive,

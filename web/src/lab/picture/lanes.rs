@@ -19,11 +19,12 @@ pub struct Subject<'a> {
     pub operations: &'a [(u64, Operation)],
     /// The simulated time at the diagram's right edge, in microseconds.
     pub now_us: u64,
-    /// The inspected node's membership view, if it replaces the actual states.
+    /// Each node's status in the selected node's member list, if the user has chosen to see those statuses
+    /// instead of the actual states.
     pub beliefs: Option<&'a [Option<Status>]>,
 }
 
-/// Top margin for the caption.
+/// The height reserved above the sequence diagram for its caption, in pixels.
 const TOP: f32 = 44.0;
 
 /// Builds the sequence diagram. The caller sets its size, time window and selection.
@@ -82,9 +83,10 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
     }
 }
 
-/// Returns the times at which a node's lane changes appearance, derived from its crashes and restarts. Only
-/// the current state is used if the lane shows another node's view of it (`believed`), or if the time at
-/// which it stopped was not recorded.
+/// Returns the times at which a node's line in the sequence diagram changes appearance, derived from the
+/// node's crashes and restarts. The whole line shows only the current state in two cases: if `believed` gives
+/// the node's status in another node's member list, or if the time at which the node stopped was not
+/// recorded.
 fn phases(
     mark: Option<&Mark>,
     believed: Option<Option<Status>>,
@@ -102,8 +104,8 @@ fn phases(
     if let Some(learned_us) = learned_us {
         let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
         phases.insert(after, (learned_us, Phase::Fresh));
-        // The node has the write now, so any later restart must have kept its data. Show the write in those
-        // periods too.
+        // The node still has the highlighted write, so any restart since it received the write must have kept
+        // its data. Mark the periods after those restarts as having the write too.
         phases[after..].iter_mut().filter(|(_, it)| *it == Phase::Up).for_each(|(_, it)| *it = Phase::Fresh);
     }
     phases

@@ -1,4 +1,4 @@
-//! The Lab's legend, shown below the view and in the help.
+//! The legend of the cluster diagram, shown below the diagram and in the help dialog.
 
 use crate::draw::nodes::{State, WriteState};
 use crate::draw::shapes::{Color, Ink};

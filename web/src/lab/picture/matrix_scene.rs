@@ -9,13 +9,13 @@ use crate::format::seconds;
 use crate::lab::wire::protocol::{Mark, Matrix, MatrixCell, WriteLine};
 use rumormill_core::Status;
 
-/// A matrix on a canvas.
+/// The input for drawing the matrix view, which has one row per node and one column per member or write.
 #[derive(Clone, Copy, Debug)]
 pub struct MatrixScene<'a> {
     pub matrix: &'a Matrix,
     /// The names of all nodes, shortened to fit as labels.
     pub names: &'a [String],
-    /// The writes, if the columns represent writes.
+    /// The write that each column represents; `None` if the columns represent members.
     pub writes: Option<&'a [WriteLine]>,
     /// The actual node states; empty if unknown.
     pub marks: &'a [Mark],
@@ -27,10 +27,11 @@ pub struct MatrixScene<'a> {
 const LEFT: f32 = 48.0;
 const TOP: f32 = 72.0;
 const EDGE: f32 = 14.0;
-/// Bottom margin for the legend.
+/// The height reserved below the matrix for its legend, in pixels.
 const FOOT: f32 = 34.0;
 const CELL_MAX: f32 = 28.0;
-/// Maximum width of a write column, which has a long label.
+/// Maximum width in pixels of a matrix column that represents a write. Such columns are wide because their
+/// labels are long.
 const WRITE_CELL_WIDE: f32 = 74.0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -189,7 +190,7 @@ impl Cells {
     }
 }
 
-/// Returns `true` if the observed status contradicts the member's actual state.
+/// Returns `true` if the status that a node reports for a member contradicts that member's actual state.
 fn is_wrong(known: MatrixCell, is_up: Option<bool>) -> bool {
     let MatrixCell::Status(status) = known else { return false };
     match is_up {

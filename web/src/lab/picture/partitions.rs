@@ -36,7 +36,8 @@ fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
     ]
 }
 
-/// Circles the nodes outside the first partition group, for layouts in which groups are not contiguous.
+/// Circles each node that a network partition has separated from the first group of nodes. This is used in
+/// layouts that do not draw the nodes of a group next to each other.
 fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     let places = |part: u8| {
         let of_part = layout.nodes.iter().zip(groups).filter(|(_, group)| **group == part);
@@ -49,7 +50,7 @@ fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
         .collect()
 }
 
-/// Draws a bracket around each partition group.
+/// Draws a bracket around each group of nodes that a network partition has formed.
 fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if layout.shape != Shape::Ring {
         return parted(layout, groups);

@@ -24,7 +24,8 @@ pub struct TheoryLine {
 /// Maximum number of gossip rounds in a predicted curve. Longer curves are truncated.
 const STEPS_MAX: u32 = 400;
 
-/// Returns the prediction for `nodes` running nodes, or `None` if there is no formula.
+/// Predicts how a write spreads among `nodes` running nodes. Returns `None` if no formula covers the gossip
+/// settings.
 pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Option<TheoryLine> {
     if nodes < 2 {
         return None;
@@ -40,7 +41,8 @@ pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Opt
         Strategy::Hybrid => Some(ranges(nodes, tuning, network, caveats)),
         Strategy::Tree => tree(nodes, tuning, network, caveats),
         Strategy::Random => random(nodes, tuning, caveats),
-        // Plumtree's tree depends on arrival order, so there is no formula for its depth.
+        // Plumtree builds its broadcast tree from the order in which messages happen to arrive, so no formula
+        // gives the tree's depth.
         Strategy::Plumtree => None,
     }
 }
@@ -112,8 +114,8 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     let mut informed = 1.0 / n;
     let mut points = vec![(0, informed as f32)];
     for round in 1..=STEPS_MAX {
-        // A node still lacks the write after this round if no node pushes it there. If pull is enabled, all
-        // the peers that it contacts must lack the write too.
+        // A node still lacks the write after this round only if no peer pushes the write to it. If pull is
+        // enabled, all the peers that the node contacts must also lack the write.
         let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
         let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;

@@ -1,6 +1,6 @@
 //! Builds the `Frame` that describes the simulated cluster to the UI, including table rows and node details.
-//! The only side effect is that the timeline's unsent updates move into the frame. The data for particular
-//! visualisations is built in `view_data`.
+//! This does not change the simulation, but it does drain the updates that are queued for the UI. The data
+//! for particular visualisations is built in `view_data`.
 
 use crate::lab::simulation::missing_write;
 use crate::lab::simulation::run::Run;
@@ -23,7 +23,7 @@ use rumormill_sim::{Latency, NodeView, Sim, Watch};
 const HIGHLIGHTS_MAX: usize = 200;
 const PLAIN_MAX: usize = 150;
 
-/// Maximum number of messages drawn, to limit clutter.
+/// Maximum number of in-flight messages that the cluster diagram draws, to limit clutter.
 pub(crate) const FLIGHTS_MAX: usize = 4_000;
 
 /// The member statuses, in the order in which [`NodeInternals::believed`] counts them.
@@ -34,7 +34,8 @@ pub(crate) const STATUSES: [Status; 6] =
 pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
     let news = std::mem::take(&mut timeline.news);
     let course = (news.branches || news.series).then(|| Box::new(course(timeline)));
-    // `course` contains all samples and operations of the branch, so do not send the new ones twice.
+    // If `course` is present, it contains all chart samples and operations of the current history, including
+    // the new ones. Do not send those a second time.
     let (samples, done) = if course.is_some() { Default::default() } else { (news.samples, news.done) };
     let run = &timeline.run;
     let sim = &run.sim;
@@ -220,8 +221,8 @@ fn rows_of(run: &Run, watch: Option<&Watch>, first: u32, count: u32, suspected: 
     nodes.map(|node| row(run, &run.sim.node(node), watch, suspected[node as usize])).collect()
 }
 
-/// Returns, for each node, how many running nodes suspect it. This is cheap because suspicion lists are
-/// usually empty.
+/// Returns, for each node, how many running nodes suspect it of having failed. This is cheap to compute,
+/// because most nodes usually suspect no peer.
 fn suspected(sim: &Sim) -> Vec<u32> {
     let mut by = vec![0; sim.nodes() as usize];
     let engines = sim.iter().filter_map(|view| view.engine);

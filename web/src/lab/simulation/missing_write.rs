@@ -46,7 +46,7 @@ impl LossLog {
     }
 }
 
-/// Explains why `node` lacks the write, or returns `None` if it has it.
+/// Explains why `node` lacks the write that `watch` tracks, or returns `None` if the node has that write.
 pub fn why(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Explanation> {
     if watch.learned(node).is_some() {
         return None;
@@ -73,7 +73,7 @@ struct Case<'a> {
     watch: &'a Watch,
     /// For each node, the peer that should forward the write to it. Computed on first use.
     senders: OnceCell<Vec<Option<u32>>>,
-    /// The nodes that the write cannot reach, even indirectly.
+    /// The nodes that network faults separate from every node that has the write, even by way of other nodes.
     cut_off: OnceCell<Vec<u32>>,
 }
 
@@ -193,8 +193,8 @@ impl<'a> Case<'a> {
             let (reason, because) = self.reason(parent, up + 1);
             let parent = self.name(parent);
             return match reason {
-                // Every node on this part of the route waits for the same ancestor, so report only that
-                // ancestor's problem.
+                // This node and its parent in the broadcast tree are both waiting for a node further up. Pass
+                // on the explanation for that node without naming each node in between.
                 Reason::Upstream if up > 0 => (Reason::Upstream, because),
                 Reason::Upstream => (
                     Reason::Upstream,

@@ -200,7 +200,8 @@ fn predicted_sender_is_actual_sender() {
     assert!(named > 10, "{named}");
 }
 
-/// Checks each predicted delivery of a missing write by letting the simulation continue.
+/// Checks that a node that lacks a write receives it as the explanation predicts, by letting the simulation
+/// continue.
 #[test]
 fn predictions_match_run() {
     let troubles = [

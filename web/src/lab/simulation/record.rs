@@ -1,5 +1,5 @@
-//! Exports a simulation run: its operations, node table, scenario file, event trace and trace hash. The trace
-//! is produced by replaying the run, because an interactive run computes no hash and keeps only recent
+//! Exports a simulation: its operations, node table, scenario file, event trace and trace hash. The trace is
+//! produced by replaying the simulation, because the interactive one computes no hash and keeps only recent
 //! events.
 
 use crate::lab::simulation::frames;
@@ -17,7 +17,7 @@ pub const TRACE_RECORDS_MAX: u32 = 200_000;
 /// The number of events simulated per call while replaying a run. It does not affect the result.
 const BATCH: u32 = 100_000;
 
-/// Exports the current run.
+/// Collects the current simulation's operations, node table and scenario file for export.
 pub(in crate::lab) fn record(timeline: &Timeline) -> Record {
     let run = &timeline.run;
     let mut scenario = run.sim.recorded();
@@ -50,7 +50,7 @@ fn yaml(scenario: &Scenario) -> String {
     text
 }
 
-/// Replays a run up to `to_us`.
+/// Replays a simulation from its start up to the simulated time `to_us`, to compute its event trace and hash.
 pub(in crate::lab) fn rerun(
     scenario: Scenario,
     script: &[(u64, Operation)],
@@ -63,7 +63,8 @@ pub(in crate::lab) fn rerun(
     run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });
     for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
         play(&mut run, *at_us);
-        // Ignore errors: an operation that is rejected here was also rejected in the original run.
+        // Ignore errors: an operation that is rejected in this replay was also rejected in the original
+        // simulation.
         let _ = run.perform(operation);
     }
     play(&mut run, to_us);

@@ -1,5 +1,4 @@
-//! A run's state at one time: the simulator and supplementary data. History and seeking are handled by the
-//! timeline.
+//! The state of a simulation at one point in time. The `timeline` module handles its history and seeking.
 
 use crate::lab::simulation::missing_write::LossLog;
 use crate::lab::wire::operation::{split, to_sim_action};
@@ -10,14 +9,15 @@ use rumormill_sim::{NodeView, Scenario, Sim, Totals};
 /// Maximum number of trace records buffered until the UI next requests event log lines.
 pub(in crate::lab) const RECORDS_MAX: u32 = 8_000;
 
-/// The number of delivered or lost messages retained, which covers about ten seconds for thirty nodes.
+/// The number of delivered or lost messages that the simulator retains for display. It covers about ten
+/// seconds of traffic between thirty nodes.
 const LANDED_MAX: u32 = 2_000;
 
-/// Maximum number of buffered chart samples that record a node receiving the latest write. One batch of
-/// simulation events produces fewer than this.
+/// Maximum number of chart samples that the simulator buffers. It takes one each time a node receives the
+/// latest write. The buffer is large enough for all the samples from one batch of simulation events.
 const STEPS_MAX: u32 = 4_096;
 
-/// Minimum interval between chart samples.
+/// Minimum simulated time between chart samples, in microseconds.
 const SAMPLE_MIN_US: u64 = 20;
 
 /// A position in a simulation run. Time alone is ambiguous, because several events can share a timestamp.
@@ -29,19 +29,21 @@ pub(in crate::lab) struct Moment {
     pub(in crate::lab) events: u64,
 }
 
-/// A run's state at one time.
+/// The state of a simulation at one point in time: the simulator itself, and the additional data that the Lab
+/// tracks.
 #[derive(Clone, Debug)]
 pub(in crate::lab) struct Run {
     pub(in crate::lab) sim: Sim,
-    /// Each node's partition group; empty without a partition.
+    /// For each node, the side of the network partition that it is on; empty without a partition.
     pub(in crate::lab) groups: Vec<u8>,
     /// Whether each node has left gracefully.
     pub(in crate::lab) left: Vec<bool>,
-    /// The number of entries of the timeline's operation log that have been applied.
+    /// The number of logged operations that have been applied so far, which is also the index of the next
+    /// one.
     pub(in crate::lab) done: usize,
     sample_every_us: u64,
     pub(in crate::lab) next_sample_us: u64,
-    /// Observed message losses.
+    /// The messages that were recently lost, used to explain why a node lacks a write.
     pub(in crate::lab) loss_log: LossLog,
 }
 
@@ -70,7 +72,8 @@ impl Run {
         self.sim.now().as_micros()
     }
 
-    /// Returns the arrival time of the oldest retained message if older ones were dropped, otherwise 0.
+    /// Returns the simulated time from which the list of delivered or lost messages is complete. This is 0
+    /// until the list is full and its oldest messages are discarded.
     pub(in crate::lab) fn landed_from_us(&self) -> u64 {
         let mut landed = self.sim.landed();
         let is_full = landed.len() >= LANDED_MAX as usize;
@@ -125,7 +128,7 @@ impl Run {
     }
 
     /// Drains the chart samples that were taken each time a node received the latest write. Each comes with
-    /// its position in the run.
+    /// the time and event count at which it was taken.
     pub(in crate::lab) fn take_steps(&mut self) -> impl Iterator<Item = (Moment, Sample)> + use<> {
         self.sim.take_steps().into_iter().map(|step| {
             let moment = Moment { us: step.at.as_micros(), events: step.totals.events };
@@ -133,8 +136,9 @@ impl Run {
         })
     }
 
-    /// Returns the sampling interval. While a write spreads, it is proportional to the write's age, so that
-    /// sub-millisecond propagation is resolved.
+    /// Returns the simulated time until the next chart sample. While a write spreads, the interval is
+    /// proportional to the write's age, so that the chart can show propagation that takes less than a
+    /// millisecond.
     fn sample_step_us(&self, at_us: u64) -> u64 {
         let spreads = self.sim.informed() > 0 && self.sim.informed() < self.sim.up();
         let latest = self.sim.latest().filter(|_| spreads);

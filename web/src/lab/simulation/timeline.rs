@@ -11,14 +11,16 @@ use crate::lab::wire::series::Series;
 use rumormill_core::{TraceRecord, sort::sort_by};
 use rumormill_sim::Scenario;
 
-/// The number of simulation events between snapshots. On average, a seek replays half as many.
+/// The number of simulation events between snapshots. A seek restores a snapshot and simulates forward from
+/// it, so on average it replays half this many events.
 const SPACING_EVENTS: u64 = 1_000;
 
 /// The memory budget for snapshots if the device's memory is unknown, sized for a small computer. Usage is
 /// estimated by [`Run::weight_bytes`], which counts shared data once.
 const KEPT_BYTES: u64 = 240_000_000;
 
-/// The upper limit of the memory budget for snapshots. Seeking is fast enough with this much.
+/// Maximum number of bytes that simulation snapshots may use, however much memory the device has. This is
+/// enough to make seeking fast.
 const KEPT_BYTES_MAX: u64 = 720_000_000;
 
 /// Snapshots can use at most `1 / KEPT_PART` of the device's memory.
@@ -30,18 +32,20 @@ const KEPT_MIN: usize = 3;
 /// Maximum number of branches in a run's history, so that their buttons in the time bar stay readable.
 const BRANCHES_MAX: usize = 24;
 
-/// The number of simulation events handled between checks of the real-time budget.
+/// The number of simulation events handled between checks of whether the current command has used up its real
+/// time.
 const BATCH: u32 = 64;
 
 /// The display name of the run's original history, before any fork.
 const FIRST_NAME: &str = "first run";
 
-/// An operation in a branch's log.
+/// An operation in the log of one alternative history (branch) of the simulation.
 #[derive(Clone, Debug)]
 struct Entry {
     at_us: u64,
     operation: Operation,
-    /// Whether the user applied the operation, as opposed to the script that the run started with.
+    /// Whether the user applied the operation. If `false`, it comes from the script with which the simulation
+    /// started.
     by_hand: bool,
 }
 
@@ -49,9 +53,9 @@ struct Entry {
 struct BranchState {
     name: String,
     parent: Option<usize>,
-    /// The point at which the branch diverges from its parent.
+    /// The time and event count at which this history diverges from the one that it was forked from.
     from: Moment,
-    /// The furthest point that playback has reached on this branch.
+    /// The furthest time and event count that playback has reached in this history.
     end: Moment,
     /// All operations since the start of the run, sorted by time.
     log: Vec<Entry>,
@@ -62,12 +66,12 @@ struct BranchState {
 struct Snapshot {
     branch: usize,
     moment: Moment,
-    /// The estimated size in bytes, excluding data shared with the previous snapshot.
+    /// The snapshot's estimated size in bytes, excluding data shared with the previous snapshot.
     weight_bytes: u64,
     run: Run,
 }
 
-/// Updates not yet sent to the UI.
+/// The changes to the simulation's history that have not been sent to the UI yet.
 #[derive(Debug, Default)]
 pub(in crate::lab) struct PendingUpdates {
     pub(in crate::lab) samples: Vec<Sample>,
@@ -76,9 +80,9 @@ pub(in crate::lab) struct PendingUpdates {
     /// The time of the earliest snapshot restored since the last report. The events after it are sent to the
     /// UI again.
     pub(in crate::lab) turned_us: Option<u64>,
-    /// Whether the branch list or the current branch changed.
+    /// Whether an alternative history was added or selected since the last report to the UI.
     pub(in crate::lab) branches: bool,
-    /// Whether the current branch changed, so that the UI must replace its chart data.
+    /// Whether playback switched to another history, so that the UI must replace its chart data.
     pub(in crate::lab) series: bool,
 }
 
@@ -87,7 +91,7 @@ pub(in crate::lab) fn snapshot_budget(memory_bytes: Option<u64>) -> u64 {
     memory_bytes.map_or(KEPT_BYTES, |bytes| (bytes / KEPT_PART).min(KEPT_BYTES_MAX))
 }
 
-/// A run's history and the current position in it.
+/// All alternative histories of a simulation, and the current playback position in one of them.
 #[derive(Debug)]
 pub(in crate::lab) struct Timeline {
     pub(in crate::lab) number: u32,
@@ -95,11 +99,12 @@ pub(in crate::lab) struct Timeline {
     pub(in crate::lab) news: PendingUpdates,
     lines: Vec<BranchState>,
     current: usize,
-    /// Snapshots, sorted by branch and then by position.
+    /// Saved copies of the simulation from which seeks start, sorted by history (branch) and then by time.
     snapshots: Vec<Snapshot>,
     /// The memory budget for snapshots, in bytes.
     room_bytes: u64,
-    /// The event count of the last snapshot that was discarded for lack of space.
+    /// The simulation's event count at the last snapshot that was discarded because it did not fit in the
+    /// memory budget.
     unkept: u64,
     /// The total number of snapshots taken.
     #[cfg(test)]
@@ -145,20 +150,20 @@ impl Timeline {
         self
     }
 
-    /// Takes the initial snapshot if there is none yet. It is deferred until the run first changes, so that
-    /// read-only queries do not wait for it.
+    /// Takes the initial snapshot if there is none yet. The snapshot is deferred until the simulation first
+    /// changes, so that read-only queries do not wait for it.
     fn begin(&mut self) {
         if self.snapshots.is_empty() && self.room_bytes > 0 {
             self.keep();
         }
     }
 
-    /// Returns the furthest time that playback has reached on the current branch of the history.
+    /// Returns the furthest simulated time that playback has reached in the current history.
     pub(in crate::lab) fn end_us(&self) -> u64 {
         self.line().end.us
     }
 
-    /// Returns the index of the branch that is being played.
+    /// Returns the index of the alternative history that is being played.
     pub(in crate::lab) fn current(&self) -> u32 {
         self.current as u32
     }
@@ -173,12 +178,13 @@ impl Timeline {
         self.lines.iter().map(branch).collect()
     }
 
-    /// Returns the current branch's chart data.
+    /// Returns the chart data of the history that is being played.
     pub(in crate::lab) fn series(&self) -> &Series {
         &self.line().series
     }
 
-    /// Returns the current branch's operations in time order, including future ones.
+    /// Returns the operations of the current history in time order, including those after the playback
+    /// position.
     pub(in crate::lab) fn log(&self) -> Vec<(u64, Operation)> {
         self.line().log.iter().map(|entry| (entry.at_us, entry.operation.clone())).collect()
     }
@@ -221,7 +227,7 @@ impl Timeline {
         self.run.now_us() >= to_us
     }
 
-    /// Handles the next event or logged operation, whichever is first.
+    /// Advances by one step: the next simulation event or the next logged operation, whichever comes first.
     pub(in crate::lab) fn step(&mut self) {
         self.begin();
         let next_us = self.run.sim.next_at().map(|at| at.as_micros());
@@ -238,7 +244,7 @@ impl Timeline {
         self.arrive();
     }
 
-    /// Goes back by one event.
+    /// Rewinds the simulation by one event.
     pub(in crate::lab) fn step_back(&mut self) {
         self.begin();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
@@ -249,14 +255,14 @@ impl Timeline {
         }
     }
 
-    /// Moves to `to_us` on the current branch, stopping early if `is_over` returns `true`. Returns `true` if
-    /// the simulation reached `to_us`.
+    /// Seeks to the simulated time `to_us` in the current history, stopping early if `is_over` returns
+    /// `true`. Returns `true` if the simulation reached `to_us`.
     pub(in crate::lab) fn seek(&mut self, to_us: u64, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         let now = self.run.moment();
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
-            // Restore the snapshot only to go backwards, or if it is closer to the target than the current
-            // position.
+            // Restore the snapshot only if the seek goes backwards, or if the snapshot is closer to the
+            // target than the current position is.
             if to_us < now.us || self.snapshots[at].moment > now {
                 self.restore(at);
             }
@@ -264,7 +270,8 @@ impl Timeline {
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    /// Applies an operation now. A rejection is reported in `news`.
+    /// Applies an operation at the current simulated time. If it is rejected, the reason is stored in
+    /// `news.refused` for the next report to the UI.
     pub(in crate::lab) fn apply(&mut self, operation: Operation) {
         self.begin();
         self.news.refused = None;
@@ -282,8 +289,8 @@ impl Timeline {
         }
         let now = self.run.moment();
         if is_past {
-            // The simulator counted the operation as an event. Subtract it, so that the branch starts just
-            // before the operation.
+            // The simulator counted the operation as an event. Subtract that event, so that the new history
+            // diverges just before the operation.
             let from = Moment { us: now.us, events: now.events - 1 };
             let display_name = |node| self.run.sim.node(node).id.to_string();
             self.branch_off(name(&operation, &display_name), from);
@@ -322,7 +329,8 @@ impl Timeline {
         self.branch_off(format!("fork {}", self.lines.len()), self.run.moment());
     }
 
-    /// Switches to `branch` at the current time, or at its end if that is earlier.
+    /// Switches to the alternative history with index `branch`. The simulated time stays the same, unless
+    /// that history ends earlier.
     pub(in crate::lab) fn switch(&mut self, branch: usize, is_over: impl Fn() -> bool) -> bool {
         self.begin();
         if branch >= self.lines.len() || branch == self.current {
@@ -345,8 +353,8 @@ impl Timeline {
         self.line().log.get(self.run.done).map(|entry| entry.at_us)
     }
 
-    /// Applies the next operation in the branch's log. Invalid operations stay in the log, and are rejected
-    /// again on each replay.
+    /// Applies the next operation in the current history's log. Invalid operations stay in the log, and are
+    /// rejected again on each replay.
     fn do_next(&mut self) {
         let Some(entry) = self.line().log.get(self.run.done) else { return };
         let operation = entry.operation.clone();
@@ -367,8 +375,8 @@ impl Timeline {
         self.run.done += 1;
         let now = self.run.moment();
         if now > self.line().end {
-            // Record the counters from before the write, so that the messages that it sent immediately count
-            // towards its traffic.
+            // A write can send messages immediately. Store the traffic counters from before the write, so
+            // that those messages count towards the traffic that the write caused.
             if is_write(&operation) {
                 self.note(before);
             }
@@ -394,8 +402,8 @@ impl Timeline {
         }
     }
 
-    /// Adds a chart sample for each node that has received the latest write. Samples from a part of the
-    /// branch that is being replayed are skipped, because the chart already has them.
+    /// Adds a chart sample for each node that has received the latest write. No samples are added while
+    /// replaying a period that was simulated before, because the chart already has them.
     fn note_steps(&mut self) {
         for (moment, sample) in self.run.take_steps() {
             if moment > self.line().end {
@@ -412,7 +420,7 @@ impl Timeline {
         }
     }
 
-    /// Extends the branch's end to the current position.
+    /// Updates the furthest position reached in the current history, if playback has moved beyond it.
     fn arrive(&mut self) {
         let now = self.run.moment();
         let line = &mut self.lines[self.current];
@@ -458,8 +466,8 @@ impl Timeline {
         self.records.clear();
         let turned_us = self.news.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
         self.news.turned_us = Some(turned_us);
-        // The snapshot may belong to a parent branch. Its index into the operation log is still valid,
-        // because both logs are identical up to the fork.
+        // The snapshot may belong to the history from which the current one was forked. Its index into the
+        // operation log is still valid, because both logs are identical up to the fork.
     }
 
     fn keep_if_due(&mut self) {
@@ -469,8 +477,8 @@ impl Timeline {
         let now = self.run.moment();
         let last =
             self.snapshot_before(|moment| moment <= now).map_or(0, |at| self.snapshots[at].moment.events);
-        // Count from the last discarded snapshot too. Otherwise a snapshot that does not fit would be taken
-        // and discarded repeatedly.
+        // Measure the distance to the next snapshot from the last one, even if that one was discarded for
+        // lack of memory. Otherwise a snapshot that does not fit would be taken and discarded repeatedly.
         let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
             self.keep();
@@ -517,7 +525,8 @@ impl Timeline {
     }
 
     /// Recomputes the sizes of the snapshots at the indices in `of`, and of the first snapshot of each
-    /// branch. A size excludes data shared with the preceding snapshot, which may have changed for these.
+    /// history. A snapshot's size excludes the data that it shares with its predecessor, so the size changes
+    /// when the predecessor does.
     fn weigh(&mut self, of: &[usize]) {
         for at in 0..self.snapshots.len() {
             let before = self.before(at);
@@ -528,7 +537,8 @@ impl Timeline {
         }
     }
 
-    /// Returns the preceding snapshot on the same branch or an ancestor.
+    /// Returns the index of the snapshot that precedes snapshot `at`, in the same history or in one from
+    /// which that history was forked.
     fn before(&self, at: usize) -> Option<usize> {
         let mut branch = self.snapshots[at].branch;
         if at > 0 && self.snapshots[at - 1].branch == branch {
@@ -548,8 +558,8 @@ impl Timeline {
         self.snapshots.iter().map(|snapshot| snapshot.weight_bytes).sum()
     }
 
-    /// Returns the index of the best snapshot to discard. It prefers one whose removal leaves a small gap and
-    /// that is far from the current position. The initial snapshot is never chosen.
+    /// Returns the index of the best snapshot to discard. It prefers one that is close to its neighbouring
+    /// snapshots and far from the playback position. The initial snapshot is never chosen.
     fn least_useful(&self) -> Option<usize> {
         let here = self.run.moment().events;
         let far = self.line().end.events.max(here) * 2 + SPACING_EVENTS;

@@ -24,7 +24,8 @@ fn seek(timeline: &mut Timeline, to_us: u64) {
     assert_eq!(timeline.run.now_us(), to_us);
 }
 
-/// Returns values that identify the current state.
+/// Returns values by which two simulation states can be compared: the trace hash, position, in-flight message
+/// count and partition groups.
 fn fingerprint(timeline: &Timeline) -> (u64, Moment, u64, Vec<u8>) {
     let sim = &timeline.run.sim;
     (sim.trace_hash(), timeline.run.moment(), sim.in_flight().count() as u64, timeline.run.groups.clone())
@@ -95,7 +96,8 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     play(&mut timeline, 8_000_000);
     let second = fingerprint(&timeline);
     assert_ne!(first.0, second.0);
-    // The new branch keeps the scripted operations, but not those that the user applied after the fork point.
+    // The forked history keeps the scripted operations, but not those that the user applied after the time of
+    // the fork.
     let log: Vec<u64> = timeline.log().iter().map(|(at_us, _)| *at_us).collect();
     assert_eq!(log, [500_000, 2_000_000, 4_000_000]);
 
@@ -103,7 +105,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     assert_eq!(fingerprint(&timeline), first, "the old branch is unchanged");
     assert!(timeline.switch(1, || false));
     assert_eq!(fingerprint(&timeline), second);
-    // Create a branch from the second branch, then return to the point at which it starts.
+    // Fork a third history from the second one, then seek back to the time of that fork.
     seek(&mut timeline, 3_000_000);
     let before = fingerprint(&timeline);
     timeline.fork();
@@ -114,7 +116,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     seek(&mut timeline, 2_999_999);
     assert_eq!(timeline.run.groups, before.3);
     seek(&mut timeline, 3_500_000);
-    // Replaying a branch's log from scratch reproduces it.
+    // Applying a history's logged operations to a new simulation must reproduce that history.
     let mut anew = self::timeline(12, timeline.log());
     play(&mut anew, 3_500_000);
     assert_eq!(fingerprint(&anew), fingerprint(&timeline));

@@ -8,14 +8,14 @@ use crate::lab::wire::protocol::{
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
 
-/// Returns the propagation record of the write that `look` selects. If that write is no longer tracked,
-/// returns the record of the latest write.
+/// Returns the simulator's record of which nodes have received the write that `look` selects. If that write
+/// is no longer tracked, returns the record of the latest write.
 pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &ReportOptions) -> Option<&'a Watch> {
     let asked = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
     asked.or_else(|| sim.latest())
 }
 
-/// Returns the tracked writes, newest first.
+/// Returns a summary of each recent write whose propagation the simulator tracks, newest first.
 pub(in crate::lab) fn writes(sim: &Sim) -> Vec<WriteLine> {
     let line = |watch: &Watch| WriteLine {
         number: watch.number,
@@ -75,8 +75,8 @@ pub(in crate::lab) fn shown(sim: &Sim, look: &ReportOptions) -> ViewData {
     }
 }
 
-/// Returns the node from which each node received the write. A crashed or restarted node is kept if it
-/// forwarded the write.
+/// Returns, for each node, the peer from which it received the write that `watch` tracks. A node that has
+/// since crashed or restarted is still included if it forwarded that write.
 fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
     let mut first: Vec<Option<Learned>> = vec![None; sim.nodes() as usize];
     let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));

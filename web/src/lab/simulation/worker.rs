@@ -10,11 +10,12 @@ use rumormill_sim::trace_hash_of;
 /// Maximum number of simulation events handled for one `Advance` command.
 const EVENTS_MAX: u32 = 50_000;
 
-/// The real-time budget for one `Advance` command, so that the display updates regularly even for large
-/// clusters.
+/// Maximum real time that the worker spends on one `Advance` command, in milliseconds. The limit keeps the
+/// display updating regularly even for large clusters.
 const TICK_MS: f64 = 12.0;
 
-/// The real-time budget for one seek command. It exceeds `TICK_MS` because nothing is animated during a seek.
+/// Maximum real time that the worker spends on one seek command, in milliseconds. It exceeds `TICK_MS`
+/// because nothing is animated during a seek.
 const SEEK_MS: f64 = 40.0;
 
 pub struct SimWorker {
@@ -88,7 +89,7 @@ impl SimWorker {
         }
     }
 
-    /// Applies `does` to the current run, if any, and returns a report.
+    /// Calls `does` on the current simulation, if there is one, and returns a report for the UI.
     fn with(&mut self, look: &ReportOptions, does: impl FnOnce(&mut Timeline, &dyn Fn() -> f64)) -> Report {
         let started_ms = (self.clock)();
         if let Some(timeline) = &mut self.timeline {

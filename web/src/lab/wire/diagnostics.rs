@@ -1,4 +1,4 @@
-//! Types and queries for a node's timers and other nodes' views of it.
+//! Types and queries for the node inspector: a node's timers, and its status in other nodes' member lists.
 
 use rumormill_core::{Engine, Instant, NodeId, Status, Store};
 use rumormill_sim::{NodeView, Sim};
@@ -33,17 +33,18 @@ pub enum Reason {
     /// A node has queued the write for this node, but is rate limited.
     Throttled,
     Lost,
-    /// The peer that should forward the write has no link to the node yet.
+    /// The peer that should forward the missing write has no connection to this node yet.
     NoLink,
-    /// The peer that should forward the write has not received it either.
+    /// The peer that should forward the missing write to this node has not received that write either.
     Upstream,
-    /// The node has a processing delay.
+    /// The node handles each message late, because a processing delay was injected into it.
     Slow,
-    /// No other reason applies, and no message with the write is in flight to the node.
+    /// No message with the missing write is in flight to the node, and no more specific cause was found.
     NoMessage,
 }
 
-/// A node's timers, by its own clock.
+/// A node's gossip round, probe and suspicion timers. Times are measured on that node's clock, which may be
+/// skewed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timers {
     /// Microseconds until the node's next gossip round.
@@ -54,7 +55,7 @@ pub struct Timers {
     pub probes: Vec<ProbeLine>,
     /// The number of pending probes that did not fit in `probes`.
     pub probes_omitted: u32,
-    /// Suspicions, earliest deadline first; at most [`LINES_MAX`].
+    /// The members that this node suspects of having failed, earliest timeout first; at most [`LINES_MAX`].
     pub suspicions: Vec<SuspicionLine>,
     /// The number of suspicions that did not fit in `suspicions`.
     pub suspicions_omitted: u32,
@@ -68,11 +69,11 @@ pub struct ProbeLine {
     pub since_us: u64,
     /// Time until the probe times out.
     pub left_us: u64,
-    /// The number of relays used for indirect probes.
+    /// The number of peers that were requested to probe this member indirectly.
     pub helpers: u32,
 }
 
-/// A suspected member.
+/// A member that the inspected node suspects of having failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspicionLine {
     pub id: NodeId,
@@ -82,14 +83,14 @@ pub struct SuspicionLine {
     pub confirmations: u32,
 }
 
-/// A group of nodes that see a member with the same status.
+/// A group of nodes whose member lists all show the same status for one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusGroup {
     /// The status that these nodes report for the member; `None` if they do not know the member.
     pub status: Option<Status>,
     /// The number of nodes in the group.
     pub count: u32,
-    /// The first names in the group; at most [`NAMES_MAX`].
+    /// The names of up to [`NAMES_MAX`] of the nodes in this group.
     pub who: Vec<NodeId>,
 }
 
@@ -130,7 +131,7 @@ pub(in crate::lab) fn peer_views(sim: &Sim, view: &NodeView<'_>) -> Vec<StatusGr
     counted(believers.filter_map(|other| Some((other.id, other.engine?.members().status(view.id)))))
 }
 
-/// Groups nodes by observed status, most common first.
+/// Groups nodes by the status that they report for one member, largest group first.
 pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Status>)>) -> Vec<StatusGroup> {
     let mut peer_views: Vec<StatusGroup> = Vec::new();
     for (who, status) in beliefs {

@@ -23,7 +23,7 @@ pub struct Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NodeState {
     Alive,
-    /// Running, but has not received anything from another member yet.
+    /// The node is running, but has not received anything from another member yet.
     Joining,
     /// The node has crashed.
     Down,
@@ -31,7 +31,7 @@ pub enum NodeState {
     Left,
     /// The process is suspended.
     Paused,
-    /// Has not joined yet. Used only in recordings.
+    /// The node has not joined the cluster yet. Used only in recordings.
     Absent,
 }
 
@@ -75,12 +75,12 @@ pub struct Frame {
     pub next_us: Option<u64>,
     /// How long the worker took to produce this frame, in microseconds of real time.
     pub took_us: u32,
-    /// Node states by index.
+    /// The state with which each node is drawn, by node index.
     pub marks: Vec<Mark>,
     /// For each node, whether the first running node considers it an active member. The broadcast tree is
     /// drawn from this list. Empty if unknown.
     pub held: Vec<bool>,
-    /// Each node's partition group; empty without a partition.
+    /// For each node, the side of the network partition that it is on; empty without a partition.
     pub groups: Vec<u8>,
     /// The network paths between pairs of nodes that are blocked or slow; at most
     /// [`PATHS_MAX`](crate::lab::wire::paths::PATHS_MAX) of each kind.
@@ -93,7 +93,7 @@ pub struct Frame {
     pub landed: Vec<Flight>,
     /// The time from which `landed` is complete. Messages that arrived earlier have been discarded.
     pub landed_from_us: u64,
-    /// The propagation of the latest write.
+    /// How far the latest write has spread through the cluster.
     pub spread: Spread,
     /// The chart samples taken since the previous frame was sent.
     pub samples: Vec<Sample>,
@@ -101,14 +101,15 @@ pub struct Frame {
     pub done: Vec<(u64, Operation)>,
     /// The error message, if an operation that the user requested was rejected.
     pub refused: Option<String>,
-    /// The furthest time that playback has reached on the current branch of the run's history.
+    /// The furthest simulated time that playback has reached in the current history.
     pub end_us: u64,
     /// After a seek, the time of the snapshot that the worker restored. The worker sends the events after
     /// that time again.
     pub turned_us: Option<u64>,
-    /// The branches of the run's history. Present only if the list or the current branch changed.
+    /// The simulation's alternative histories. Present only if one was added or selected since the previous
+    /// frame.
     pub course: Option<Box<BranchData>>,
-    /// The data for the text panels, if the UI requested it.
+    /// The data for the panels and tables, if the UI requested it. It is not needed for animation.
     pub text: Option<Box<Text>>,
 }
 
@@ -117,27 +118,29 @@ pub struct Frame {
 pub struct BranchData {
     /// All alternative histories of the run, in creation order.
     pub branches: Vec<Branch>,
-    /// The index in `branches` of the branch that is being played.
+    /// The index in `branches` of the alternative history that is being played.
     pub current: u32,
-    /// All chart samples of the current branch. They replace the samples that the UI has stored.
+    /// All chart samples of the history that is being played. They replace the samples that the UI has
+    /// stored.
     pub samples: Vec<Sample>,
-    /// The current branch's operations and their times. They replace the operations that the UI has stored.
+    /// All operations of the history that is being played, with their times. They replace the operations that
+    /// the UI has stored.
     pub done: Vec<(u64, Operation)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
-    /// The branch's display name, derived from the operation that created it.
+    /// The display name of this alternative history, derived from the operation that created it.
     pub name: String,
-    /// The index of the branch from which this one was forked; `None` for the run's original history.
+    /// The index of the history from which this one was forked; `None` for the simulation's original history.
     pub parent: Option<u32>,
-    /// The simulated time at which this branch diverges from its parent.
+    /// The simulated time at which this history diverges from the one that it was forked from.
     pub from_us: u64,
-    /// The furthest simulated time that playback has reached on this branch.
+    /// The furthest simulated time that playback has reached in this history.
     pub end_us: u64,
 }
 
-/// The propagation of the latest write.
+/// How far the latest write has spread through the cluster, and the conditions that affect its progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
     /// The simulated time of the latest write; `None` if nothing has been written.
@@ -169,7 +172,8 @@ impl Spread {
     }
 }
 
-/// The cluster's write coverage and traffic counters at one time, for plotting in the chart.
+/// One data point of the chart: how many nodes have the latest write, and the cluster's traffic counters, at
+/// one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     pub at_us: u64,
@@ -201,7 +205,7 @@ pub struct Text {
     pub writes: Vec<WriteLine>,
     /// The additional data that the selected visualisation needs, such as a matrix.
     pub shown: ViewData,
-    /// The most suspected node, if any, and the number of nodes that suspect it.
+    /// The node that the most peers suspect of having failed, if any, and the number of those peers.
     pub suspect: Option<(NodeId, u32)>,
     /// The details of the message that the user has selected, if they are still available.
     pub message: Option<Box<MessageLine>>,
@@ -214,8 +218,8 @@ pub enum ViewData {
     Nothing,
     /// The links over which nodes push writes, as pairs of sender and receiver indices.
     Links(Vec<(u32, u32)>),
-    /// The sender from which each node received the write: itself for the writer, `None` if it lacks the
-    /// write.
+    /// For each node, the peer from which it received the highlighted write. The writer's entry is its own
+    /// index, and the entry is `None` for a node that lacks the write.
     Propagation(Vec<Option<u32>>),
     /// The membership matrix: each row contains the statuses that one node reports for the members.
     Beliefs(Matrix),
@@ -238,28 +242,28 @@ pub struct Matrix {
 /// One matrix cell: the information that the row's node has about the column's member or write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MatrixCell {
-    /// The node is not running.
+    /// The node in this matrix row is not running.
     NotRunning,
-    /// The node does not know the member or write.
+    /// The node in this matrix row does not know the column's member or write.
     No,
-    /// The node has the write.
+    /// The node in this matrix row has the column's write.
     Yes,
-    /// The recording does not show whether the node has the write.
+    /// The recording does not show whether the node in this matrix row has the column's write.
     Unrecorded,
-    /// The member's status in the node's member list.
+    /// The status of the column's member in the member list of the row's node.
     Status(Status),
 }
 
 /// A summary of a write, including how many nodes have received it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteLine {
-    /// The write's number in the run, starting at 1.
+    /// The write's position among all writes of the simulation or recording, starting at 1.
     pub number: u64,
     pub at_us: u64,
     /// The index of the writer. If a recording omits the writer, this is the first node known to have the
     /// write.
     pub node: u32,
-    /// Whether the write's origin and time are known.
+    /// Whether the writer and the time of this write are known. A recording may lack them.
     pub is_recorded: bool,
     pub key: String,
     /// The number of running nodes that have the write.
@@ -296,7 +300,7 @@ pub struct Totals {
     /// The number of bytes that all nodes have sent.
     pub bytes: u64,
     pub lost: u64,
-    /// Sends deferred by rate limiters.
+    /// The number of sends that the nodes' rate limiters have deferred.
     pub throttled: u64,
     /// The number of simulation events handled.
     pub events: u64,
@@ -321,7 +325,7 @@ pub struct Row {
     pub node: u32,
     pub id: NodeId,
     pub state: NodeState,
-    /// Whether the node has the latest write.
+    /// Whether the node has the highlighted write. CSV exports use the latest write.
     pub news: WriteState,
     /// The number of running nodes that suspect this node.
     pub suspected_by: u32,
@@ -351,11 +355,12 @@ pub struct Detail {
     pub group: Option<u8>,
     /// The faults injected into the node's process, clock and network paths.
     pub trouble: NodeFaults,
-    /// The time at which the node received the latest write, and the number of hops that the write took.
+    /// The time at which the node received the highlighted write, and the number of hops that the write took.
     pub learned: Option<(u64, u32)>,
-    /// The hops that delivered the write, in order; empty if the node lacks it.
+    /// The hops by which the highlighted write reached this node, in order; empty if the node lacks that
+    /// write.
     pub path: Vec<Hop>,
-    /// Why the node lacks the write, if it does.
+    /// The reason that this node has not received the highlighted write; `None` if it has.
     pub why: Option<Explanation>,
     /// The node's store, member list and counters; `None` if the node is not running.
     pub inside: Option<NodeInternals>,
@@ -399,7 +404,7 @@ pub struct NodeInternals {
     pub throttled: u64,
     /// The number of members for which the node has queued updates.
     pub owed: u32,
-    /// Peers with an established link.
+    /// The indices of the peers to which this node has an established connection.
     pub linked: Vec<u32>,
     /// The number of gossip rounds that the node has started.
     pub rounds: u64,

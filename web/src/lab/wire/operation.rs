@@ -55,7 +55,8 @@ pub enum Operation {
     },
     /// Makes a node leave gracefully.
     Leave(u32),
-    /// Partitions these nodes from the rest, subdividing any existing groups.
+    /// Partitions these nodes from the rest of the cluster. If the network is already partitioned, each side
+    /// is split further.
     Cut(Vec<u32>),
     /// Blocks messages in one direction between two nodes.
     CutOneWay {
@@ -103,7 +104,8 @@ pub enum Operation {
     },
 }
 
-/// Latency between zones; noticeably above the Lab's default of 100 ms.
+/// The latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
+/// 100 ms between nodes.
 const BETWEEN_US: u64 = 300_000;
 
 /// Returns an operation that splits the nodes into `count` zones of similar size.
@@ -112,8 +114,8 @@ pub fn even_zones(count: u32, nodes: u32) -> Operation {
     Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
 }
 
-/// Converts an operation to a simulator action. `groups` contains each node's partition group after the
-/// operation.
+/// Converts an operation to a simulator action. `groups` gives, for each node, its side of the network
+/// partition after the operation.
 pub(in crate::lab) fn to_sim_action(operation: &Operation, groups: &[u8]) -> Act {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
     match operation {
@@ -211,7 +213,7 @@ pub fn is_write(operation: &Operation) -> bool {
     )
 }
 
-/// Converts a list of each node's partition group into a list of each group's nodes.
+/// Returns the nodes on each side of a network partition, given the side that each node is on.
 pub(in crate::lab) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
     let count = groups.iter().max().map_or(0, |last| usize::from(*last) + 1);
     let mut parts = vec![Vec::new(); count];

@@ -10,7 +10,7 @@ pub const PATHS_MAX: usize = 200;
 /// Maximum number of names in a list of affected peers.
 const LISTED_MAX: usize = 8;
 
-/// A faulty path between two nodes.
+/// A blocked or slow network path between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Path {
     /// The node at one end of the path. If only one direction is blocked, this is the sender.
@@ -29,12 +29,13 @@ pub enum PathState {
     Slow,
 }
 
-/// The network fault symbols that the cluster diagram currently uses, and that its legend must explain.
+/// The kinds of network fault that the cluster diagram currently shows, and that its legend must explain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathSymbols {
     pub cut: bool,
     pub slow: bool,
-    /// Whether the diagram circles the nodes that a partition has separated from the first group.
+    /// Whether the cluster diagram draws circles around nodes to show that a network partition has separated
+    /// them.
     pub parts: bool,
 }
 
@@ -62,7 +63,7 @@ pub(crate) fn cut_paths(
     })
 }
 
-/// A node's process, clock and path faults.
+/// The faults injected into a node's process, clock and network paths.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeFaults {
     /// The processing delay in microseconds.
@@ -77,7 +78,7 @@ pub struct NodeFaults {
     pub delayed: NameList,
 }
 
-/// A truncated list of nodes.
+/// A list of node names that is truncated for display, with the number of names omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameList {
     pub names: Vec<NodeId>,

@@ -7,24 +7,25 @@ use crate::lab::wire::recording_summary::RecordingSummary;
 use rumormill_sim::Scenario;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The exportable data of the current run.
+/// The data that the user can export from the current simulation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     pub now_us: u64,
-    /// The timed operations in the run's current history, including those after `now_us`.
+    /// All operations of the history that is being played, each with its simulated time. Operations after
+    /// `now_us` are included.
     pub log: Vec<(u64, Operation)>,
     /// The rows of the node table, one for every node.
     pub rows: Vec<Row>,
-    /// The run up to now as a scenario file, without the leading comments.
+    /// The simulation up to `now_us` as the text of a scenario file, without the file's header comments.
     pub scenario: String,
 }
 
-/// The result of replaying a run.
+/// The result of replaying a simulation from its start to compute its event trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replayed {
-    /// A hash of all events in the replayed run. Identical runs have the same hash.
+    /// A hash of all events in the replayed simulation. Identical simulations have the same hash.
     pub hash: u64,
-    /// The trace as JSON Lines with a header, if requested.
+    /// The simulation's event trace as JSON Lines with a header; empty unless the UI requested it.
     pub lines: String,
 }
 
@@ -33,15 +34,17 @@ pub struct Replayed {
 pub enum Command {
     /// Starts a simulation run, replacing the previous one.
     Start {
-        /// A number that identifies this run. The worker returns it in each `Frame`, so that the UI can
-        /// ignore frames of earlier runs.
+        /// A number that identifies this simulation. The worker returns it in each `Frame`, so that the UI
+        /// can ignore frames of earlier simulations.
         run: u32,
-        /// Nodes, tuning, network and seed. The scenario's actions are not serialised.
+        /// The cluster to simulate: its nodes, gossip settings, network settings and random seed. The
+        /// scenario's actions are not serialised.
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
-        /// Timed operations that replace the scenario's actions.
+        /// The operations to apply, each with its simulated time in microseconds. They are used instead of
+        /// the actions in `scenario`.
         script: Vec<(u64, Operation)>,
-        /// Whether to keep snapshots for backward seeking.
+        /// Whether the worker keeps snapshots of the simulation, so that the user can seek backwards.
         goes_back: bool,
         look: ReportOptions,
     },
@@ -70,14 +73,14 @@ pub enum Command {
     Fork {
         look: ReportOptions,
     },
-    /// Switches to another branch of the run's history. The simulated time stays the same unless that branch
-    /// ends earlier.
+    /// Switches to another of the simulation's alternative histories. The simulated time stays the same
+    /// unless that history ends earlier.
     Switch {
         branch: u32,
         look: ReportOptions,
     },
-    /// Applies operations at the current simulated time. If the run has been rewound, this starts a new
-    /// branch of its history.
+    /// Applies operations at the current simulated time. If the simulation has been rewound, this starts an
+    /// alternative history.
     Do {
         /// The operations to apply, in order.
         operations: Vec<Operation>,
@@ -88,7 +91,8 @@ pub enum Command {
         look: ReportOptions,
     },
     ReportOptions(ReportOptions),
-    /// Runs a named scenario, independently of the current run, and reports its trace hash.
+    /// Simulates a named scenario, independently of the current simulation, and reports the hash of its event
+    /// trace.
     TraceHash {
         /// An ID that the worker returns with the hash, so that the caller can match the response.
         id: u32,
@@ -101,11 +105,13 @@ pub enum Command {
         name: String,
         bytes: Vec<u8>,
     },
-    /// Exports the current run.
+    /// Requests the current simulation's data for export.
     Record,
-    /// Replays a run up to `to_us`, independently of the current run.
+    /// Replays a simulation up to `to_us` to compute its event trace and hash. The current simulation is not
+    /// affected.
     Rerun {
-        /// The nodes, tuning, network and seed of the run. The scenario's actions are not serialised.
+        /// The cluster to simulate: its nodes, gossip settings, network settings and random seed. The
+        /// scenario's actions are not serialised.
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
         /// The operations to apply, each with its simulated time in microseconds.
@@ -116,12 +122,13 @@ pub enum Command {
     },
 }
 
-/// Selects the optional contents of a report.
+/// Selects which optional data the worker includes in its report to the UI.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportOptions {
-    /// Whether to include text: totals, events, and the data selected by `node` and `rows`.
+    /// Whether to include the data for panels and tables: traffic totals, log events, and the data selected
+    /// by `node` and `rows`.
     pub text: bool,
-    /// The inspected node.
+    /// The index of the node that is open in the inspector. The report includes its details.
     pub node: Option<u32>,
     /// The index of the first visible row of the node table, and the number of visible rows.
     pub rows: Option<(u32, u32)>,
@@ -129,7 +136,7 @@ pub struct ReportOptions {
     pub write: Option<u64>,
     /// The additional data that the selected visualisation needs.
     pub view: ViewRequest,
-    /// The inspected message.
+    /// The message that is open in the inspector. The report includes its details.
     pub message: Option<MessageRef>,
 }
 
@@ -172,7 +179,7 @@ pub const WRITES_MAX: u32 = 8;
 pub enum Report {
     /// The cluster's state after the command was executed.
     Frame(Box<Frame>),
-    /// The new run failed to start for the given reason. The previous run is unchanged.
+    /// The new simulation failed to start for the given reason. The previous one is unchanged.
     NotStarted(String),
     /// No simulation run has been started yet.
     Idle,
@@ -185,8 +192,8 @@ pub enum Report {
     },
     /// The response to [`Command::Open`].
     Opened {
-        /// The `run` number of the `Open` command. It identifies the file, because the UI may have sent
-        /// another one since.
+        /// The `run` number from the `Open` command that this report responds to. The UI needs it to identify
+        /// the file, because it may have sent another file since.
         run: u32,
         /// The recording's summary, or the file name and error. On error, the previous recording stays open.
         opened: Result<Box<RecordingSummary>, (String, String)>,

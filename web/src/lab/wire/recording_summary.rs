@@ -9,11 +9,12 @@ pub struct RecordingSummary {
     pub name: String,
     /// A description of what was recorded, such as "the Lab, 50 nodes, seed 42"; empty if the file has none.
     pub of: String,
-    /// The time at which playback opens, in microseconds. For a long recording of real nodes, it is just
-    /// before the last write.
+    /// The playback position at which the recording is first shown, in microseconds. For a long recording of
+    /// real nodes, it is just before the last write.
     pub opens_us: u64,
     pub names: Vec<NodeId>,
-    /// The number of nodes whose own trace events are in the recording.
+    /// The number of nodes that contributed trace events to the recording, as opposed to only being mentioned
+    /// in other nodes' events.
     pub own: u32,
     pub records: u64,
     /// The number of messages that were recorded by both the sender and the receiver.

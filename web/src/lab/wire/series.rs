@@ -1,13 +1,15 @@
-//! The data of the time bar's chart: a run's samples, reduced to display resolution, and its operations.
+//! The data that the time bar's chart plots: periodic samples of the cluster's counters, reduced to display
+//! resolution, and the operations applied to the cluster.
 
 use crate::lab::wire::operation::is_write;
 use crate::lab::wire::protocol::{Operation, Sample};
 
-/// Maximum number of samples, twice the pixel width of a large screen. Above this, every second sample is
-/// dropped.
+/// Maximum number of data points stored for the chart, which is twice the pixel width of a large screen.
+/// Above this limit, every second point is dropped.
 const SAMPLES_MAX: usize = 4_096;
 
-/// Maximum number of operations kept, excluding setting changes.
+/// Maximum number of past cluster operations, such as writes and crashes, that are stored for display in the
+/// chart. Operations that change settings do not count towards this limit, and are never dropped.
 const OPERATIONS_MAX: usize = 500;
 
 /// The data that the time bar's chart plots: samples and applied operations, oldest first.
@@ -86,8 +88,8 @@ impl Series {
         &self.operations
     }
 
-    /// Returns the samples at the start and end of an interval. The result is less precise in long runs,
-    /// because samples have been dropped.
+    /// Returns the first chart samples at or after the times `from_us` and `to_us`. In long simulations they
+    /// may be further from those times, because downsampling has dropped samples.
     pub fn around(&self, from_us: u64, to_us: u64) -> Option<(Sample, Sample)> {
         // If several samples have the same time, pick the first, which was taken before any operation at that
         // time.

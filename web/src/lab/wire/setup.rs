@@ -29,7 +29,7 @@ pub enum Field {
     Seed,
 }
 
-/// A field's labels and valid range.
+/// The labels and valid range of a numeric field in the settings form.
 #[derive(Debug)]
 pub struct Spec {
     pub id: &'static str,
@@ -93,7 +93,7 @@ pub enum Variation {
     LongTail,
 }
 
-/// The values of the setup form.
+/// The values of the form in which the user configures the simulated cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {
     pub strategy: Strategy,
@@ -103,7 +103,7 @@ pub struct Setup {
     pub variation: Variation,
     /// The unparsed text that the user entered in each numeric field.
     pub typed: BTreeMap<Field, String>,
-    /// Custom node names, used only while their number matches the node count.
+    /// Custom node names. They are used only while the list has exactly one name for each node.
     pub names: Vec<NodeId>,
 }
 
@@ -132,7 +132,7 @@ impl Default for Setup {
     }
 }
 
-/// Validation errors by field.
+/// The error message for each invalid field of the settings form.
 pub type Errors = Map<Field, String>;
 
 impl Setup {
@@ -196,7 +196,8 @@ impl Setup {
         self.with(field, (value as f64 / f64::from(scale)).to_string())
     }
 
-    /// Returns the setup with these runtime settings, or `None` if the form cannot represent them.
+    /// Returns a copy of these form values with the given gossip and network settings, or `None` if the form
+    /// cannot represent those settings.
     pub(in crate::lab) fn tuned(&self, tuning: Tuning, network: Network) -> Option<Self> {
         let (variation, median_us) = match network.latency {
             Latency::Fixed(us) => (Variation::Fixed, us.as_micros()),
@@ -213,7 +214,7 @@ impl Setup {
         (means == Some((tuning, network))).then_some(setup)
     }
 
-    /// Converts the setup to a scenario, or returns the validation errors.
+    /// Converts the form values to a simulator scenario, or returns the validation errors.
     pub fn scenario(&self) -> Result<Scenario, Errors> {
         let mut errors = Errors::new();
         let mut value = |field| self.value(field).map_err(|why| errors.insert(field, why)).unwrap_or(0);
@@ -257,7 +258,7 @@ impl Setup {
         number(self.text(field).trim())
     }
 
-    /// Returns a note for a valid but unusual value.
+    /// Returns a note for the user if the value in `field` is valid but unusual, such as a fanout of 0.
     pub fn note(&self, field: Field) -> Option<&'static str> {
         let value = self.number(field)?;
         match field {
@@ -299,7 +300,8 @@ impl Setup {
         Err(format!("{wrong}: {low} to {high} {noun}").trim_end().to_owned() + ".")
     }
 
-    /// Returns the limiter configuration, or its validation error.
+    /// Returns the rate limiter configuration that the form specifies, or an error message if its fields are
+    /// invalid.
     pub fn limiter_config(&self) -> Result<LimiterConfig, String> {
         Ok(limiter(self.limiter, self.value(Field::Tokens)? as u32, self.value(Field::Refill)?))
     }
