@@ -49,7 +49,7 @@ use std::fmt;
 pub enum Property {
     /// No acknowledged write is lost.
     Acknowledged,
-    /// Seen writes, sequence numbers and member records never regress.
+    /// No node forgets a write that it has seen, or returns to an older sequence number or member record.
     Backwards,
     /// Queues, tables and lists stay within their limits.
     Bounded,
