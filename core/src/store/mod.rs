@@ -107,8 +107,8 @@ pub type Merged = state::Merged<Delta>;
 /// // Each replica increments the counter concurrently, and then merges the other's update.
 /// let from_a = a.increment(&hits, 2, None, now)?.1.news.expect("a write produces an update");
 /// let from_b = b.increment(&hits, 3, None, now)?.1.news.expect("a write produces an update");
-/// a.merge(from_b.delta, now)?;
-/// b.merge(from_a.delta, now)?;
+/// a.merge(from_b.delta, None, now)?;
+/// b.merge(from_a.delta, None, now)?;
 /// assert_eq!((a.counter(&hits), b.counter(&hits)), (Some(5), Some(5)));
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
