@@ -49,7 +49,11 @@ fn command_check_honours_failure_threshold_and_timeout() {
     assert_eq!(becomes(&fixture, "job", "down", ""), record, "the same result is not published again");
     becomes(&fixture, "slow", "down", "no result within 200 ms");
     fixture.wait_for_text("pids", "\n");
-    let state = "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]";
+    // A minimal Linux system has no `ps`, and other systems have no `/proc`.
+    let state = match cfg!(target_os = "linux") {
+        true => "process=/proc/$(head -n 1 pids); cut -d' ' -f3 $process/stat || [ ! -e $process ]",
+        false => "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]",
+    };
     until("the command's child to exit", || {
         matches!(fixture.run(state).trim().chars().next(), None | Some('Z')).then_some(())
     });
