@@ -16,7 +16,7 @@ use crate::runtime::disk::{CommitTask, Pace};
 use crate::runtime::driver::Driver;
 use crate::trust::{Certificate, CertificateError, CertificateFiles, Keys, Proofs, recall_revoked};
 use rumormill_api::Protection;
-use rumormill_core::config::CrashDetection;
+use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::id::InvalidName;
 use rumormill_core::store::Limits;
 use rumormill_core::{
@@ -88,6 +88,7 @@ pub struct NodeBuilder {
     tags: Tags,
     zone_tag: Option<String>,
     crash_detection: CrashDetection,
+    ack_limit: AckLimit,
     origins: Vec<String>,
     hosts: Vec<String>,
     page: Option<PathBuf>,
@@ -218,6 +219,13 @@ impl NodeBuilder {
     #[must_use]
     pub fn crash_detection(mut self, detection: CrashDetection) -> Self {
         self.crash_detection = detection;
+        self
+    }
+
+    /// Sets whether [acknowledged writes](NodeHandle::wait_for_acks) are subject to the rate limiter. Defaults
+    /// to [`AckLimit::Auto`].
+    pub fn ack_limit(mut self, limit: AckLimit) -> Self {
+        self.ack_limit = limit;
         self
     }
 
@@ -474,6 +482,7 @@ impl NodeBuilder {
         let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
         engine.set_zone_tag(&zone_tag);
         engine.set_crash_detection(self.crash_detection);
+        engine.set_ack_limit(self.ack_limit);
         engine.rejoin(contacts, clock.now());
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(crate::write::micros(timeout));
@@ -497,6 +506,7 @@ impl NodeBuilder {
         let disk = disk.map(|disk| CommitTask::new(id.clone(), disk, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
         let (ending, watch) = (driver.ending.subscribe(), driver.listener.disk.clone());
+        let queries = driver.acks.queries();
         tokio::spawn(driver.run());
         if let Some((keeper, _)) = disk {
             tokio::spawn(keeper.run(caller.clone()));
@@ -523,6 +533,7 @@ impl NodeBuilder {
             #[cfg(feature = "dns")]
             dns: Default::default(),
         });
+        tokio::spawn(crate::acks::query_released_peers(handle.clone(), queries));
         if let Some(proofs) = &proofs {
             tokio::spawn(follow_revoked(handle.clone(), proofs.clone()));
         }

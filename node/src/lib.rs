@@ -46,6 +46,7 @@ pub mod dns;
 pub mod http;
 pub mod client;
 pub mod trust;
+mod acks;
 mod revocation;
 mod shutdown;
 mod runtime;

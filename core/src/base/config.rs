@@ -104,6 +104,33 @@ impl CrashDetection {
     }
 }
 
+/// Whether the rate limiter applies to the messages that carry acknowledged writes.
+///
+/// See [`Engine::set_ack_limit`](crate::Engine::set_ack_limit).
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum AckLimit {
+    /// Like `Exempt` while [`Tuning::limiter`] has its default value, and like `Limited` otherwise.
+    #[default]
+    Auto,
+    /// A message that requests an acknowledgement needs no token if the peer has answered the previous request.
+    /// Such a message also carries all writes that are pending for that peer.
+    Exempt,
+    /// Every request for an acknowledgement needs a token.
+    Limited,
+}
+
+impl AckLimit {
+    /// Returns `true` if a request for an acknowledgement can be sent without a token.
+    pub(crate) fn is_exempt(self, tuning: &Tuning) -> bool {
+        match self {
+            Self::Auto => tuning.limiter == LimiterConfig::default(),
+            Self::Exempt => true,
+            Self::Limited => false,
+        }
+    }
+}
+
 macro_rules! words {
     ($type:ident, $what:literal, $($word:literal => $value:ident),+) => {
         impl $type {
@@ -130,6 +157,7 @@ macro_rules! words {
 }
 words!(Strategy, "strategy", "random" => Random, "tree" => Tree, "hybrid" => Hybrid, "plumtree" => Plumtree);
 words!(Mode, "mode", "push" => Push, "pull" => Pull, "push-pull" => PushPull);
+words!(AckLimit, "acknowledgement limit", "auto" => Auto, "exempt" => Exempt, "limited" => Limited);
 words!(CrashDetection, "crash detection", "auto" => Auto, "fast" => Fast, "timeout" => Timeout);
 
 /// The error returned when a string is not the name of a [`Strategy`], [`Mode`] or [`CrashDetection`].

@@ -34,6 +34,8 @@ pub enum Due {
     Round,
     /// A timeout of the first sync.
     Sync,
+    /// A wait for acknowledgements reaches its next step, or requested writes are late.
+    Ack,
 }
 
 /// Number of consecutive identical timeouts after which the watchdog reports a bug. It is well above any
@@ -70,10 +72,11 @@ impl<S: State> Engine<S> {
     /// Returns the next timer, ignoring pending output.
     pub(super) fn next_due(&self) -> Option<(Instant, Due)> {
         let expiry = (self.state.deadline(), Due::Expiry);
+        let acks = (self.ack_waits.deadline(), Due::Ack);
         let due = match &self.lifecycle {
             Lifecycle::Stopped => return None,
             Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
-                [expiry, (self.lifecycle.deadline(), Due::Departure)].into_iter().min_by_key(earliest)
+                [expiry, (self.lifecycle.deadline(), Due::Departure), acks].into_iter().min_by_key(earliest)
             }
             Lifecycle::Running => {
                 let (broadcast, pace) = (&self.broadcast, self.pace());
@@ -91,6 +94,8 @@ impl<S: State> Engine<S> {
                     (self.membership.dial_at(), Due::Absent),
                     (Some(self.next_round), Due::Round),
                     (self.first_sync.deadline(), Due::Sync),
+                    acks,
+                    (self.ack_requests.deadline(), Due::Ack),
                 ];
                 all.into_iter().min_by_key(earliest)
             }

@@ -65,6 +65,7 @@ impl<S: State> Engine<S> {
             self.first_sync.on_contact(peer, now);
         }
         let news = self.on_message(from, frame.message, &extensions, now)?;
+        self.on_ack_extensions(from, &extensions, now);
         if self.config.tracing {
             // Insert the event before the outputs that the message caused, so that the trace is in causal
             // order.

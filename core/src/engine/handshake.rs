@@ -35,6 +35,7 @@ impl<S: State> Engine<S> {
             features: wire::LEAVES_OUT
                 | wire::RANGES
                 | wire::ORIGINS
+                | wire::ACKS
                 | self.sync_flag().to_features()
                 | if self.is_admitted { 0 } else { wire::JOINS },
             node: record.id,
@@ -96,6 +97,7 @@ impl<S: State> Engine<S> {
         let was = self.membership.list().status(&peer);
         self.links.establish(id, &own.id, &peer, incarnation);
         self.links.on_features(id, features);
+        self.ack_waits.reset(&peer, self.now);
         self.send_origin(id, &greeting, features);
         if features & wire::RANGES == 0 && greeting.address.is_some() {
             self.broadcast.on_old_peer(self.now);

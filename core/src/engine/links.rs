@@ -182,6 +182,7 @@ impl<S: State> Engine<S> {
                         outbox.delta = None;
                     }
                 }
+                self.ack_waits.reset(peer, now);
                 self.on_peer_lost(peer, expected);
                 if !expected && code.is_some() {
                     self.on_refused(peer, now);

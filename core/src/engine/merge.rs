@@ -23,7 +23,7 @@ use crate::membership::{Member, Status};
 use crate::sort::sort;
 use crate::state::State;
 use crate::time::{Duration, Instant};
-use crate::wire::{self, Cause, Extensions, MergeReport, Message, ORIGIN_MAX, Origin};
+use crate::wire::{self, Cause, Extensions, MergeReport, ORIGIN_MAX, Origin};
 use alloc::vec::Vec;
 
 /// Number of writer IDs that a store contributes to the *origin*, which identifies a cluster's data.
@@ -118,7 +118,12 @@ impl<S: State> Engine<S> {
         self.update_origin();
         if !self.merges.origin.is_empty() {
             let origin = Some(Origin { writers: self.merges.origin.clone(), knows_receiver: is_known });
-            self.send_extensions(link, &peer.id, Extensions { origin, ..Extensions::default() });
+            self.send_extended(
+                link,
+                &peer.id,
+                Outgoing::empty(Cause::Greeting),
+                Extensions { origin, ..Extensions::default() },
+            );
         }
     }
 
@@ -163,14 +168,13 @@ impl<S: State> Engine<S> {
                 && !self.links.is_browser_client(&peer)
             {
                 let merge = Some(report.clone());
-                self.send_extensions(link, &peer, Extensions { merge, ..Extensions::default() });
+                self.send_extended(
+                    link,
+                    &peer,
+                    Outgoing::empty(Cause::Greeting),
+                    Extensions { merge, ..Extensions::default() },
+                );
             }
         }
-    }
-
-    /// Sends `extensions` with an empty `Members` message, which has no effect on the receiver.
-    fn send_extensions(&mut self, link: LinkId, to: &NodeId, extensions: Extensions) {
-        let message = Message::Members { records: Vec::new(), compare: None };
-        self.send_extended(link, to, Outgoing::new(message, Cause::Greeting), extensions);
     }
 }

@@ -5,14 +5,15 @@
 //!
 //! | modules | responsibility |
 //! |---|---|
-//! | `links`, `greeting`, `newcomers`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+//! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
-//! | `rounds`, `detect`, `due` | gossip rounds, failure detection, timers |
+//! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
 //! | `commands`, `services` | local writes, tags and services |
-//! | `dissemination`, `send` | choosing recipients, building messages from outboxes |
-//! | `readiness`, `departure`, `save` | first sync, graceful leave, persistence |
+//! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
+//! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats` | reporting to the driver and to observers |
 
+mod acks;
 mod commands;
 mod leave;
 mod detect;
@@ -37,6 +38,7 @@ mod stats;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;
+pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use deadline::{Due, Watchdog};
@@ -51,13 +53,14 @@ pub use readiness::Readiness;
 pub use stats::{Stats, Tally};
 
 use crate::broadcast::Broadcast;
-use crate::config::{ConfigError, CrashDetection, EngineConfig, FirstRound, Tuning};
+use crate::config::{AckLimit, ConfigError, CrashDetection, EngineConfig, FirstRound, Tuning};
 use crate::engine::event::Event;
 use crate::id::{Address, LinkId, NodeId};
 use crate::membership::{Member, MemberMap, Members, Membership, Status};
 use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
+use crate::sync::acks::{AckRequests, AckWaits};
 use crate::sync::{FirstSync, Pending, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::{Links, Target};
@@ -230,6 +233,9 @@ pub struct Engine<S: State> {
     broadcast: Broadcast<S>,
     seeds: Seeds,
     merges: Merges,
+    ack_waits: AckWaits,
+    ack_requests: AckRequests,
+    ack_limit: AckLimit,
     /// The lost member that the current round is trying to reach.
     lost_tried: Option<NodeId>,
     reports: BTreeMap<NodeId, (Instant, Report)>,
@@ -301,6 +307,9 @@ impl<S: State> Engine<S> {
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             merges: Merges::default(),
+            ack_waits: AckWaits::default(),
+            ack_requests: AckRequests::default(),
+            ack_limit: AckLimit::default(),
             lost_tried: None,
             reports: BTreeMap::new(),
             now,
@@ -626,6 +635,7 @@ impl<S: State> Engine<S> {
             self.outputs.push_back(Output::Close { link, refusal: Refusal::new(code, reason) });
         }
         self.pending.clear_all();
+        self.ack_waits.finish(true, self.now);
         self.broadcast = Broadcast::new(self.now);
         self.lifecycle = Lifecycle::Stopped;
         self.emit(Event::Stopped);

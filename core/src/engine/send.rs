@@ -13,6 +13,7 @@ use crate::time::Instant;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::Target;
 use crate::wire::{self, Cause, Codec, Extensions, Frame, Message, MessageKind};
+use alloc::vec::Vec;
 
 /// A message that is about to be sent.
 pub(super) struct Outgoing<S: State> {
@@ -22,11 +23,18 @@ pub(super) struct Outgoing<S: State> {
     writes: usize,
     /// The end of the ring range to which the recipient must forward the contents.
     until: Option<NodeId>,
+    /// Whether the message requests an acknowledgement.
+    requests_ack: bool,
 }
 
 impl<S: State> Outgoing<S> {
     pub(super) fn new(message: MessageOf<S>, cause: Cause) -> Self {
-        Self { message, cause, writes: 0, until: None }
+        Self { message, cause, writes: 0, until: None, requests_ack: false }
+    }
+
+    /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
+    pub(super) fn empty(cause: Cause) -> Self {
+        Self::new(Message::Members { records: Vec::new(), compare: None }, cause)
     }
 }
 
@@ -38,6 +46,8 @@ impl<S: State> Engine<S> {
 
     /// Flushes the outboxes: first those that were waiting for a token, and then those that have changed.
     pub(super) fn flush(&mut self, now: Instant) {
+        self.respond_to_ack_requests(now);
+        self.advance_ack_waits(now);
         let same = self.has_caught_up().then(|| self.state.version().hash);
         for id in self.repairs.take_deferred(same, now) {
             if self.links.preferred(&id).is_some() && !self.is_congested() {
@@ -73,6 +83,13 @@ impl<S: State> Engine<S> {
             outbox.queue_summary(PendingSummary { store: true, cause: Cause::Tree });
             self.stats.overflows += 1;
         }
+        if self.is_exempt_from_limiter(id)
+            && let Some(link) = self.links.preferred(id)
+            && self.links.get(link).is_some_and(|link| !link.is_busy())
+        {
+            self.send_next(link, id, Purpose::Eager, now);
+        }
+        let Some(outbox) = self.pending.get_mut(id) else { return };
         if outbox.is_empty() || outbox.blocked() == Some(Purpose::Repair) {
             return;
         }
@@ -116,10 +133,15 @@ impl<S: State> Engine<S> {
                 return;
             }
             self.note_probe(id, true, now);
-            if let Some(next) = self.next_message(id, purpose, now) {
-                self.links.on_used(link, now);
-                self.send_message(link, id, next);
-            }
+            self.send_next(link, id, purpose, now);
+        }
+    }
+
+    /// Sends the next message in a peer's outbox.
+    fn send_next(&mut self, link: LinkId, id: &NodeId, purpose: Purpose, now: Instant) {
+        if let Some(next) = self.next_message(id, purpose, now) {
+            self.links.on_used(link, now);
+            self.send_message(link, id, next);
         }
     }
 
@@ -140,9 +162,13 @@ impl<S: State> Engine<S> {
             if self.links.can(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
         let outbox = self.pending.get_mut(id)?;
         if purpose == Purpose::Eager {
+            let requests_ack = core::mem::take(&mut outbox.ack_request);
             if let Some((news, until)) = outbox.take_updates(now) {
                 let rumor = Outgoing::new(Message::Rumor { delta: news.delta }, Cause::Tree);
-                return Some(Outgoing { writes: news.writes.len(), until, ..rumor });
+                return Some(Outgoing { writes: news.writes.len(), until, requests_ack, ..rumor });
+            }
+            if requests_ack {
+                return Some(Outgoing { requests_ack, ..Outgoing::empty(Cause::Tree) });
             }
             if !outbox.announce.is_empty() {
                 let writes = core::mem::take(&mut outbox.announce);
@@ -209,8 +235,11 @@ impl<S: State> Engine<S> {
 
     /// Sends a message with the fields in `extra`, in addition to the usual extensions.
     pub(super) fn send_extended(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>, extra: Extensions) {
-        let Outgoing { message, cause, writes, until } = next;
+        let Outgoing { message, cause, writes, until, requests_ack } = next;
         let mut extensions = Extensions { until, tree_s: self.broadcast.tree_s(self.now), ..extra };
+        if requests_ack {
+            extensions.ack_request = self.take_ack_request(to);
+        }
         if message.kind().has_sync_flag() {
             extensions.sync = self.sync_flag();
         }

@@ -10,7 +10,7 @@ pub mod text;
 pub mod version;
 
 use crate::hash::StateHash;
-use crate::id::Writer;
+use crate::id::{Generation, Writer};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -269,6 +269,18 @@ pub trait State: Sized {
     #[doc(alias = "may broadcast")]
     fn may_tell(&self) -> bool {
         true
+    }
+
+    /// Returns the generation of the writer ID under which this state writes, and the sequence number of its
+    /// latest write. Returns `None` if the state does not support acknowledgements.
+    fn last_write(&self) -> Option<(Generation, u32)> {
+        None
+    }
+
+    /// Returns the sequence number up to which this state has seen every write of `writer`.
+    fn received_up_to(&self, writer: &Writer) -> u32 {
+        let _ = writer;
+        0
     }
 
     /// Returns the next time at which [`expire`](Self::expire) must be called, if any.

@@ -468,6 +468,14 @@ impl State for Store {
         self.confirm_own(theirs);
     }
 
+    fn last_write(&self) -> Option<(Generation, u32)> {
+        Some((self.writer().generation, self.sequence))
+    }
+
+    fn received_up_to(&self, writer: &Writer) -> u32 {
+        self.seen_up_to(writer)
+    }
+
     fn may_tell(&self) -> bool {
         !self.doubt.is_own_open()
     }

@@ -4,6 +4,7 @@
 //! Anti-entropy works from the difference between two nodes' current states, so it does not depend on when or
 //! how a write was first broadcast.
 
+pub(crate) mod acks;
 pub(crate) mod first_sync;
 pub(crate) mod lists;
 mod outbox;

@@ -71,6 +71,8 @@ pub(crate) struct Outbox<S: State> {
     /// The IDs of announced writes to request from the peer.
     pub(crate) graft: Vec<WriteId>,
     pub(crate) survey: bool,
+    /// Whether to request an acknowledgement of this node's writes.
+    pub(crate) ack_request: bool,
     /// The kind of rate-limiter token that this outbox is waiting for, if any.
     pub(super) blocked: Option<Purpose>,
 }
@@ -90,6 +92,7 @@ impl<S: State> Default for Outbox<S> {
             loss: false,
             graft: Vec::new(),
             survey: false,
+            ack_request: false,
             blocked: None,
         }
     }
@@ -190,7 +193,7 @@ impl<S: State> Outbox<S> {
     ///
     /// This includes repair batches. They share a queue with updates, so that neither can starve the other.
     pub(crate) fn has_eager(&self) -> bool {
-        self.has_payload() || !self.announce.is_empty() || self.loss
+        self.has_payload() || !self.announce.is_empty() || self.loss || self.ack_request
     }
 
     /// Discards all pending updates, announcements and grafts if any of these lists exceeds `NEWS_MAX`.

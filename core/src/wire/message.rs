@@ -39,6 +39,9 @@ pub const RANGES: u64 = 4;
 /// [`SyncFlag`] occupies bits 3 and 4.
 pub(crate) const ORIGINS: u64 = 32;
 
+/// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_request`.
+pub(crate) const ACKS: u64 = 64;
+
 /// Maximum number of hashes in the `writers` list of an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
 
@@ -115,6 +118,20 @@ pub(crate) struct Extensions {
     /// the report.
     #[serde(default)]
     pub(crate) merge: Option<MergeReport>,
+    /// A request to respond with `ack` when the receiver has these writes of the sender.
+    #[serde(default)]
+    pub(crate) ack_request: Option<Prefix>,
+    /// The writes of the receiver that the sender has.
+    #[serde(default)]
+    pub(crate) ack: Option<Prefix>,
+}
+
+/// The writes of one node from the first up to a sequence number.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Prefix {
+    /// The generation in the node's writer ID.
+    pub(crate) generation: Generation,
+    pub(crate) sequence: u32,
 }
 
 /// Identifies the cluster that a node's data comes from. See `engine::merge`.

@@ -13,9 +13,9 @@ pub use codec::Codec;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
+pub(crate) use message::{ACKS, Extensions, MergeReport, ORIGIN_MAX, ORIGINS, Origin, Prefix, SyncFlag};
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use message::{
     Compare, Frame, Hello, JOINS, LEAVES_OUT, MemberUpdate, Message, RANGES, update_bytes_max,
 };
-pub(crate) use message::{Extensions, MergeReport, ORIGIN_MAX, ORIGINS, Origin, SyncFlag};

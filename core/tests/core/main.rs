@@ -5,6 +5,7 @@ mod deaths;
 mod leave;
 mod engines;
 mod first_sync;
+mod acks;
 mod browser_clients;
 mod faulty_peer;
 mod membership;

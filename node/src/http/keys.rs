@@ -3,7 +3,6 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::acks::{self, ACKS_MAX};
 use super::condition::{ReadPreconditions, WritePrecondition, tagged};
 use super::peers;
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
@@ -31,6 +30,9 @@ use utoipa_axum::routes;
 
 /// Maximum value of the `limit` parameter when listing keys.
 pub const PAGE_MAX: u32 = 10_000;
+
+/// Maximum value of the `acks` parameter. A write may need a link to each node that acknowledges it.
+const ACKS_MAX: u32 = 16;
 
 pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
     OpenApiRouter::new()
@@ -108,13 +110,12 @@ async fn write(
         node.disk()?;
     }
     let written = node.change_checked(key, change, condition).await?;
-    if durable {
-        node.flush().await?;
-    }
-    let acks = match acks {
-        Some(wanted) => Some(Acks { wanted, reached: acks::wait(node, wanted).await? }),
-        None => None,
+    let flushed = async { if durable { Ok(node.flush().await?) } else { Ok::<_, Failure>(()) } };
+    let acked = async {
+        let Some(wanted) = acks else { return Ok(None) };
+        Ok(Some(Acks { wanted, reached: node.wait_for_acks(wanted).await? }))
     };
+    let ((), acks) = tokio::try_join!(flushed, acked)?;
     Ok((written, acks))
 }
 

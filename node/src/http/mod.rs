@@ -7,7 +7,6 @@
 //! If the cluster has a key, `authentication` identifies the client and `authorization` checks its role.
 //! Without a key, every local program has full access, and `origin` decides which web pages do.
 
-mod acks;
 mod api;
 mod codes;
 mod condition;
@@ -23,7 +22,7 @@ mod sse;
 mod metrics;
 mod normalize;
 mod observe;
-mod peers;
+pub(crate) mod peers;
 mod openapi;
 mod origin;
 mod page;

@@ -270,7 +270,7 @@ fn micros(span: Duration) -> u64 {
 
 /// Returns a client for the HTTP API of the member `at`, limited to `role`. The API has the same address as
 /// the gossip socket.
-pub(super) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
+pub(crate) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result<Client, String> {
     let id = at.clone();
     let known = node.call(move |driver| {
         let member = driver.engine.members().member(&id);

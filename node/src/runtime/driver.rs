@@ -3,6 +3,7 @@
 //! The driver passes link events, calls from handles and timeouts to the engine, performs the engine's
 //! outputs, and sleeps until the next deadline. It makes no protocol decisions.
 
+use super::acks::AckReceivers;
 use super::capacity::Capacity;
 use super::clock::{self, Clock, PeerClocks};
 use crate::net::faults::Faults;
@@ -185,6 +186,7 @@ pub(crate) struct Driver<S: State, L> {
     /// The protection level that `status` reports.
     pub(crate) protection: Protection,
     pub(crate) capacity: Capacity,
+    pub(crate) acks: AckReceivers,
     /// Called whenever the engine's outputs have been performed.
     pub(crate) after_outputs: fn(&mut Self),
     watchdog: Watchdog,
@@ -243,6 +245,7 @@ where
             proofs: None,
             protection: Protection::Loopback,
             capacity: Capacity::UNLIMITED,
+            acks: AckReceivers::default(),
             after_outputs: |_| {},
             watchdog: Watchdog::default(),
             faults,
@@ -451,6 +454,9 @@ where
             log::notice(self.engine.id(), &notice);
             let now = self.now();
             self.listener.on_notice(notice, &self.engine, now);
+        }
+        while let Some(event) = self.engine.poll_ack() {
+            self.acks.deliver(event);
         }
         self.listener.on_drained(&self.engine);
         (self.after_outputs)(self);

@@ -80,6 +80,7 @@ const RULES: [Rule; 5] = [
             "put", "increment", "set_add", "flush", "join", "forget", "drain", "leave", "leave_within",
             "left_behind", "tuning", "tune", "log_filter", "set_log_filter", "trace", "publish", "withdraw",
             "reserve_services", "set_tags", "services", "exchange_keys", "revoke",
+            "wait_for_acks",
         ],
     },
     Rule {

@@ -5,6 +5,7 @@ pub(crate) mod store_driver;
 pub(crate) mod stopped;
 pub(crate) mod clock;
 pub(crate) mod gate;
+pub(crate) mod acks;
 pub(crate) mod capacity;
 pub mod disk;
 pub(crate) mod convert;

@@ -90,6 +90,7 @@ pub(crate) fn known() -> Vec<Key> {
         node("log_format", Allowed::OneOf(&["text", "json"]), Some("text".into())),
         node("store_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, Some(STORE_BYTES_MAX.into())),
         node("store_memory_max", Allowed::Number { min: 0, max: u64::MAX }, None),
+        node("ack_limit", Allowed::OneOf(&["auto", "exempt", "limited"]), Some("auto".into())),
         node("crash_detection", Allowed::OneOf(&["auto", "fast", "timeout"]), Some("auto".into())),
         node("drain_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(DRAIN_MS.into())),
         node("leave_timeout_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(LEAVE_TIMEOUT_MS.into())),

@@ -18,7 +18,7 @@ use crate::args::{PageArgs, RunArgs};
 use crate::support::exit::Exit;
 use config::{Config, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
-use rumormill_core::config::CrashDetection;
+use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::membership::metadata::{Metadata, read_tag};
 use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
@@ -52,6 +52,7 @@ pub(crate) struct Settings {
     pub(crate) dns_ttl_s: u32,
     pub(crate) zone_tag: Option<String>,
     pub(crate) crash_detection: CrashDetection,
+    pub(crate) ack_limit: AckLimit,
     pub(crate) pages: Pages,
     pub(crate) log: Option<String>,
     pub(crate) log_format: Option<String>,
@@ -219,6 +220,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         dns: text("dns"),
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
         zone_tag: text("zone_tag"),
+        ack_limit: text("ack_limit").and_then(|word| word.parse().ok()).unwrap_or_default(),
         crash_detection: text("crash_detection").and_then(|word| word.parse().ok()).unwrap_or_default(),
         pages,
         log: text("log"),

@@ -66,7 +66,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     if let Some(zone_tag) = &settings.zone_tag {
         builder = builder.zone_tag(zone_tag);
     }
-    builder = builder.crash_detection(settings.crash_detection);
+    builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
     for url in &settings.join {
         builder = builder.join(url);
     }

@@ -1,0 +1,209 @@
+//! Requests and sends write acknowledgements. [`sync::acks`](crate::sync::acks) keeps the state.
+//!
+//! A wait first selects only as many peers as it needs, and prefers those that receive this node's rumors
+//! directly. A request travels with the next rumor to that peer, or alone if none is pending. The wait selects
+//! more peers if the responses are late.
+
+use super::send::Outgoing;
+use super::{Engine, Lifecycle};
+use crate::config::AckLimit;
+use crate::id::{NodeId, Writer};
+use crate::membership::{Member, Status};
+use crate::sort::sort;
+use crate::state::State;
+use crate::sync::PendingSummary;
+use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId, Response, SLOW_AFTER};
+use crate::time::{Duration, Instant};
+use crate::wire::{self, Cause, Extensions, Prefix};
+use alloc::vec::Vec;
+
+/// A step of a wait's search for peers that acknowledge.
+struct Stage {
+    /// The age of the wait at which the stage begins.
+    after: Duration,
+    /// The number of connected peers to select beyond the requested number.
+    spare: usize,
+    /// The number of members to dial beyond those that the requested number needs. A stage that dials also
+    /// repeats the unanswered requests.
+    dials: usize,
+}
+
+const STAGES: [Stage; 4] = [
+    Stage { after: Duration::ZERO, spare: 0, dials: 0 },
+    Stage { after: SLOW_AFTER, spare: 2, dials: 0 },
+    Stage { after: Duration::from_millis(200), spare: usize::MAX, dials: 0 },
+    Stage { after: Duration::from_millis(800), spare: usize::MAX, dials: 8 },
+];
+
+impl<S: State> Engine<S> {
+    /// Starts waiting until `count` other nodes have received all writes that this node has made so far.
+    ///
+    /// [`poll_ack`](Self::poll_ack) returns the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
+    /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
+    pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
+        self.tick(now);
+        let prefix = self.own_prefix();
+        let id = self.ack_waits.begin(prefix.unwrap_or_default(), count, now);
+        if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
+            self.ack_waits.finish(true, now);
+        }
+        id
+    }
+
+    /// Returns the oldest unread event about acknowledgements.
+    ///
+    /// A driver that uses [`request_acks`](Self::request_acks) must call this until it returns `None`, each
+    /// time that [`poll`](Self::poll) has returned `None`.
+    pub fn poll_ack(&mut self) -> Option<AckEvent> {
+        self.ack_waits.events.pop_front()
+    }
+
+    /// Records that `peer` has received the writes of `writer` up to `sequence`, in response to
+    /// [`AckEvent::Query`].
+    pub fn report_ack(&mut self, peer: &NodeId, writer: &Writer, sequence: u32, now: Instant) {
+        self.tick(now);
+        self.on_ack(peer, Prefix { generation: writer.generation, sequence }, now);
+    }
+
+    /// Sets whether acknowledged writes are subject to the rate limiter. Defaults to [`AckLimit::Auto`].
+    pub fn set_ack_limit(&mut self, limit: AckLimit) {
+        self.ack_limit = limit;
+    }
+
+    fn own_prefix(&self) -> Option<Prefix> {
+        self.state.last_write().map(|(generation, sequence)| Prefix { generation, sequence })
+    }
+
+    /// Handles the request and the acknowledgement in a frame's extensions.
+    pub(super) fn on_ack_extensions(&mut self, from: &NodeId, extensions: &Extensions, now: Instant) {
+        if let Some(request) = extensions.ack_request {
+            self.ack_requests.on_request(from, request, now);
+        }
+        if let Some(ack) = extensions.ack {
+            self.on_ack(from, ack, now);
+        }
+    }
+
+    fn on_ack(&mut self, from: &NodeId, ack: Prefix, now: Instant) {
+        self.ack_waits.on_ack(from, ack, now);
+        if self.pending.get(from).is_some_and(|outbox| outbox.ack_request) {
+            self.pending.on_link(from);
+        }
+    }
+
+    /// Queues the requests that are due, and ends the waits that are complete.
+    pub(super) fn advance_ack_waits(&mut self, now: Instant) {
+        if self.ack_waits.waits.is_empty() {
+            return;
+        }
+        // After a restore from a snapshot, peers may have other writes under the same sequence numbers. Their
+        // acknowledgements mean nothing until the state has confirmed its writes, or has renumbered them.
+        let (prefix, is_confirmed) = (self.own_prefix().unwrap_or_default(), self.state.may_tell());
+        if !is_confirmed || prefix.generation != self.ack_waits.generation() {
+            self.ack_waits.restart(prefix, now);
+        }
+        for index in 0..self.ack_waits.waits.len() {
+            let wait = self.ack_waits.waits[index].clone();
+            if wait.select_at > now {
+                continue;
+            }
+            let next = STAGES.partition_point(|stage| stage.after <= now.since(wait.since));
+            let stage = &STAGES[next - 1];
+            let peers = self.select_acknowledgers(wait.count as usize, stage, now);
+            for peer in peers.iter().filter(|_| is_confirmed) {
+                if self.ack_waits.want(peer, wait.sequence, stage.dials > 0, now) {
+                    self.outbox(peer).ack_request = true;
+                }
+            }
+            let next_at = wait.since + STAGES.get(next).map_or(ACKS_TIMEOUT, |stage| stage.after);
+            let wait = &mut self.ack_waits.waits[index];
+            wait.goal = wait.count.min(peers.len() as u32);
+            wait.select_at = if is_confirmed { next_at } else { now + SLOW_AFTER };
+        }
+        self.ack_waits.finish(false, now);
+        self.ack_waits.prune(|peer| self.links.is_linked(peer));
+    }
+
+    /// Returns the members from which to request `count` acknowledgements.
+    fn select_acknowledgers(&self, count: usize, stage: &Stage, now: Instant) -> Vec<NodeId> {
+        let (own, members) = (&self.config.id, self.membership.list());
+        let is_eligible = |member: &&Member| {
+            matches!(member.status, Status::Alive | Status::Suspect)
+                && !member.is_client()
+                && member.id != *own
+        };
+        let (peers, targets) = (self.links.peers(), self.router().write_targets(None, None));
+        // `false` sorts first. The last two fields order the members along the ring, starting after this node,
+        // so that different writers choose different peers.
+        let rank = |member: &Member| {
+            let id = &member.id;
+            let is_slow = member.status == Status::Suspect || self.ack_waits.is_slow(id, now);
+            let is_indirect = targets.iter().all(|(target, _)| target != id);
+            (is_slow, !self.links.can(id, wire::ACKS), is_indirect, id < own, id.clone())
+        };
+        let mut connected: Vec<_> =
+            peers.iter().filter_map(|id| members.member(id)).filter(is_eligible).map(rank).collect();
+        sort(&mut connected);
+        let dials = count.saturating_sub(connected.len()) + stage.dials;
+        let successors = members.iter().skip_while(|member| member.id <= *own);
+        let ring = successors.chain(members.iter().take_while(|member| member.id < *own));
+        let unconnected = ring.filter(is_eligible).filter(|member| !peers.contains(&member.id)).take(dials);
+        let connected = connected.into_iter().map(|(.., id)| id).take(count.saturating_add(stage.spare));
+        connected.chain(unconnected.map(|member| member.id.clone())).collect()
+    }
+
+    /// Returns `true` if the pending updates and the pending request may be sent to `peer` without a token.
+    ///
+    /// The peer's responses limit the rate of such messages, because only one can be unacknowledged.
+    pub(super) fn is_exempt_from_limiter(&self, peer: &NodeId) -> bool {
+        self.pending.get(peer).is_some_and(|outbox| outbox.ack_request)
+            && self.ack_limit.is_exempt(&self.config.tuning)
+            && self.ack_waits.is_ready_for_request(peer)
+    }
+
+    /// Returns the request to attach to the next message for `peer`. If the peer would ignore it, the driver
+    /// is told to query the peer instead.
+    pub(super) fn take_ack_request(&mut self, peer: &NodeId) -> Option<Prefix> {
+        let request = self.ack_waits.take_request(peer)?;
+        if self.links.can(peer, wire::ACKS) {
+            return Some(request);
+        }
+        let writer = Writer { node: self.config.id.clone(), generation: request.generation };
+        self.ack_waits.events.push_back(AckEvent::Query {
+            peer: peer.clone(),
+            writer,
+            sequence: request.sequence,
+        });
+        None
+    }
+
+    /// Acknowledges the requested writes that have arrived, and starts anti-entropy for those that are late.
+    pub(super) fn respond_to_ack_requests(&mut self, now: Instant) {
+        for (peer, mut request) in core::mem::take(&mut self.ack_requests.0) {
+            // A leaving node is about to discard its copy.
+            let link = self.links.preferred(&peer).filter(|_| self.lifecycle == Lifecycle::Running);
+            let Some(link) = link else { continue };
+            if self.links.get(link).is_none_or(|link| link.is_busy()) {
+                request.postpone(now);
+            } else {
+                let generation = request.generation;
+                let sequence = self.state.received_up_to(&Writer { node: peer.clone(), generation });
+                match request.respond(sequence, now) {
+                    Some(Response::Ack) => {
+                        let ack =
+                            Extensions { ack: Some(Prefix { generation, sequence }), ..Default::default() };
+                        self.send_extended(link, &peer, Outgoing::empty(Cause::Answer), ack);
+                    }
+                    Some(Response::Repair) => {
+                        self.outbox(&peer)
+                            .queue_summary(PendingSummary { store: true, cause: Cause::Missed });
+                    }
+                    None => {}
+                }
+            }
+            if !request.is_answered() {
+                self.ack_requests.0.insert(peer, request);
+            }
+        }
+    }
+}

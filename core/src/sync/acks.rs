@@ -1,0 +1,258 @@
+//! The bookkeeping of write acknowledgements, for both the node that waits and the peers that respond.
+//!
+//! Acknowledgements are cumulative: a peer reports the sequence number up to which it has received every
+//! write of the requesting node. One response therefore completes all earlier waits. `engine::acks` selects
+//! the peers and sends the messages.
+
+use crate::id::{Generation, NodeId, Writer};
+use crate::ordered::Map;
+use crate::time::{Duration, Instant};
+use crate::wire::Prefix;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+/// Time after which a wait for acknowledgements ends, however many it has received.
+pub const ACKS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Response time from which a peer counts as slow. It is many round trips within a data centre.
+pub(crate) const SLOW_AFTER: Duration = Duration::from_millis(25);
+
+/// Time for which other peers are preferred to a slow one.
+const SLOW_FOR: Duration = Duration::from_secs(5);
+
+/// Time for which a peer waits for the rumors of the requested writes before it starts anti-entropy.
+const REPAIR_AFTER: Duration = Duration::from_millis(50);
+
+/// Identifies a call of [`Engine::request_acks`](crate::Engine::request_acks).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AckId(u64);
+
+/// An event returned by [`Engine::poll_ack`](crate::Engine::poll_ack).
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AckEvent {
+    /// A wait has ended.
+    #[non_exhaustive]
+    Done {
+        /// The wait.
+        id: AckId,
+        /// The number of peers that acknowledged the writes, up to the requested number.
+        acks: u32,
+    },
+    /// A peer runs a release before 0.2.0, which sends no acknowledgements. If the driver can query that peer
+    /// in another way, it passes the result to [`Engine::report_ack`](crate::Engine::report_ack).
+    #[non_exhaustive]
+    Query {
+        /// The peer.
+        peer: NodeId,
+        /// This node's writer ID.
+        writer: Writer,
+        /// The sequence number up to which the peer must have received the writes.
+        sequence: u32,
+    },
+}
+
+/// A caller's wait for acknowledgements.
+#[derive(Debug, Clone)]
+pub(crate) struct Wait {
+    id: AckId,
+    /// The sequence number of the last write that must be acknowledged.
+    pub(crate) sequence: u32,
+    /// The requested number of acknowledgements.
+    pub(crate) count: u32,
+    /// The number of acknowledgements that ends the wait. It is below `count` if there are too few members.
+    pub(crate) goal: u32,
+    pub(crate) since: Instant,
+    /// When peers must be selected again.
+    pub(crate) select_at: Instant,
+}
+
+/// The sequence numbers that have been exchanged with a peer from which acknowledgements are wanted.
+#[derive(Debug, Clone, Default)]
+struct Peer {
+    wanted: u32,
+    sent: Option<u32>,
+    acked: Option<u32>,
+    /// Since when the peer's next acknowledgement has been awaited.
+    awaited_since: Option<Instant>,
+    slow_until: Option<Instant>,
+}
+
+impl Peer {
+    fn is_overdue(&self, now: Instant) -> bool {
+        self.awaited_since.is_some_and(|since| now.since(since) >= SLOW_AFTER)
+    }
+}
+
+/// The waits of this node's callers.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct AckWaits {
+    last_id: u64,
+    /// The generation of the writer ID to which all sequence numbers refer.
+    generation: Generation,
+    pub(crate) waits: Vec<Wait>,
+    peers: Map<NodeId, Peer>,
+    pub(crate) events: VecDeque<AckEvent>,
+}
+
+impl AckWaits {
+    /// Starts a wait for the writes in `prefix`.
+    pub(crate) fn begin(&mut self, prefix: Prefix, count: u32, now: Instant) -> AckId {
+        if prefix.generation != self.generation {
+            self.restart(prefix, now);
+        }
+        self.last_id += 1;
+        let (id, sequence) = (AckId(self.last_id), prefix.sequence);
+        self.waits.push(Wait { id, sequence, count, goal: count, since: now, select_at: now });
+        id
+    }
+
+    pub(crate) fn generation(&self) -> Generation {
+        self.generation
+    }
+
+    /// Discards all acknowledgements, and extends all waits to the writes in `prefix`.
+    pub(crate) fn restart(&mut self, prefix: Prefix, now: Instant) {
+        self.generation = prefix.generation;
+        self.peers.clear();
+        for wait in &mut self.waits {
+            (wait.sequence, wait.select_at) = (prefix.sequence, now);
+        }
+    }
+
+    /// Discards the acknowledgements of a peer whose links have changed. It may have restarted without its
+    /// data, or a message may have been lost.
+    pub(crate) fn reset(&mut self, peer: &NodeId, now: Instant) {
+        if self.peers.remove(peer).is_some() {
+            self.waits.iter_mut().for_each(|wait| wait.select_at = now);
+        }
+    }
+
+    /// Records that `peer` should acknowledge `sequence`. Returns `true` if a request must be queued. With
+    /// `repeat`, that includes a request that has been sent already.
+    pub(crate) fn want(&mut self, peer: &NodeId, sequence: u32, repeat: bool, now: Instant) -> bool {
+        let peer = self.peers.or_default(peer.clone());
+        if peer.acked >= Some(sequence) {
+            return false;
+        }
+        peer.wanted = peer.wanted.max(sequence);
+        peer.awaited_since.get_or_insert(now);
+        repeat || peer.sent < Some(sequence)
+    }
+
+    /// Returns the request to send to `peer`, and records it as sent.
+    pub(crate) fn take_request(&mut self, peer: &NodeId) -> Option<Prefix> {
+        let peer = self.peers.get_mut(peer)?;
+        peer.sent = Some(peer.wanted);
+        Some(Prefix { generation: self.generation, sequence: peer.wanted })
+    }
+
+    /// Returns `true` if `peer` has acknowledged every request that was sent to it, and another one is needed.
+    pub(crate) fn is_ready_for_request(&self, peer: &NodeId) -> bool {
+        self.peers.get(peer).is_some_and(|peer| peer.sent <= peer.acked && peer.acked < Some(peer.wanted))
+    }
+
+    pub(crate) fn is_slow(&self, peer: &NodeId, now: Instant) -> bool {
+        self.peers.get(peer).is_some_and(|peer| peer.is_overdue(now) || peer.slow_until > Some(now))
+    }
+
+    /// Records an acknowledgement. It counts only for the writes that were requested from this peer.
+    pub(crate) fn on_ack(&mut self, from: &NodeId, ack: Prefix, now: Instant) {
+        let Some(peer) = self.peers.get_mut(from) else { return };
+        let acked = peer.sent.min(Some(ack.sequence));
+        if ack.generation == self.generation && acked > peer.acked {
+            peer.acked = acked;
+            peer.slow_until = peer.is_overdue(now).then(|| now + SLOW_FOR);
+            peer.awaited_since = (acked < Some(peer.wanted)).then_some(now);
+        }
+    }
+
+    /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set.
+    pub(crate) fn finish(&mut self, all: bool, now: Instant) {
+        let Self { waits, peers, events, .. } = self;
+        waits.retain(|wait| {
+            let acks = peers.values().filter(|peer| peer.acked >= Some(wait.sequence)).count() as u32;
+            let is_done = all || acks >= wait.goal || now >= wait.since + ACKS_TIMEOUT;
+            if is_done {
+                events.push_back(AckEvent::Done { id: wait.id, acks: acks.min(wait.count) });
+            }
+            !is_done
+        });
+    }
+
+    /// Removes the peers without a link, unless a wait may still need them.
+    pub(crate) fn prune(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
+        let oldest = self.waits.iter().map(|wait| wait.sequence).min();
+        self.peers.retain(|id, peer| oldest.is_some_and(|oldest| peer.wanted >= oldest) || is_linked(id));
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.waits.iter().map(|wait| wait.select_at.min(wait.since + ACKS_TIMEOUT)).min()
+    }
+}
+
+/// A peer's unanswered requests, coalesced.
+#[derive(Debug, Clone)]
+pub(crate) struct Request {
+    pub(crate) generation: Generation,
+    /// The lowest sequence number that is worth a response.
+    lowest: u32,
+    /// The highest requested sequence number.
+    highest: u32,
+    /// When to start anti-entropy with the peer.
+    repair_at: Option<Instant>,
+}
+
+/// The next step for a [`Request`].
+pub(crate) enum Response {
+    /// Send an acknowledgement.
+    Ack,
+    /// Fetch the missing writes by anti-entropy.
+    Repair,
+}
+
+impl Request {
+    /// Returns the next step, given that the peer's writes have been received up to `received`.
+    pub(crate) fn respond(&mut self, received: u32, now: Instant) -> Option<Response> {
+        if received >= self.lowest {
+            (self.lowest, self.repair_at) = (received.saturating_add(1), Some(now + REPAIR_AFTER));
+            return Some(Response::Ack);
+        }
+        self.repair_at.take_if(|at| *at <= now).map(|_| Response::Repair)
+    }
+
+    /// Postpones the repair, because the link cannot take a message now.
+    pub(crate) fn postpone(&mut self, now: Instant) {
+        self.repair_at = Some(now + REPAIR_AFTER);
+    }
+
+    pub(crate) fn is_answered(&self) -> bool {
+        self.lowest > self.highest
+    }
+}
+
+/// The requests that this node has not fully answered, at most one for each connected peer.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct AckRequests(pub(crate) Map<NodeId, Request>);
+
+impl AckRequests {
+    pub(crate) fn on_request(
+        &mut self,
+        from: &NodeId,
+        Prefix { generation, sequence }: Prefix,
+        now: Instant,
+    ) {
+        let (lowest, highest, repair_at) = match self.0.get(from) {
+            Some(known) if known.generation == generation => {
+                (known.lowest.min(sequence), known.highest.max(sequence), known.repair_at)
+            }
+            _ => (sequence, sequence, None),
+        };
+        let repair_at = repair_at.or(Some(now + REPAIR_AFTER));
+        self.0.insert(from.clone(), Request { generation, lowest, highest, repair_at });
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.0.values().filter_map(|request| request.repair_at).min()
+    }
+}

@@ -1,0 +1,98 @@
+//! Waiting until other nodes have received this node's writes.
+//!
+//! The engine collects the acknowledgements on the gossip links. Releases before 0.2.0 send none, so this
+//! module polls the HTTP API of such a peer, with one task for all concurrent waits.
+
+use crate::handle::{NodeHandle, Stopped};
+use crate::http::peers;
+use crate::runtime::acks::Query;
+use rumormill_api::{Role, SeenView};
+use rumormill_core::engine::ACKS_TIMEOUT;
+use rumormill_core::{NodeId, Writer};
+use std::collections::HashMap;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Interval between requests to a peer that does not have the writes yet. It is a few times the usual
+/// propagation delay.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+impl NodeHandle {
+    /// Waits until `count` other nodes have all writes in memory that this node has made so far. Returns the
+    /// number of nodes that acknowledged them, at most `count`.
+    ///
+    /// The result is lower if the cluster has too few members, or if too few respond within 2 s. The writes
+    /// take effect and are replicated in either case. Concurrent calls share their messages.
+    ///
+    /// ```no_run
+    /// # async fn run(node: rumormill_node::NodeHandle) -> Result<(), Box<dyn std::error::Error>> {
+    /// node.set("orders/17", "paid").await?;
+    /// // Wait for this node's disk and for another node concurrently.
+    /// let (flushed, acks) = tokio::join!(node.flush(), node.wait_for_acks(1));
+    /// flushed?;
+    /// if acks? == 0 {
+    ///     eprintln!("no other node has acknowledged the write");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    #[doc(alias = "replicate")]
+    pub async fn wait_for_acks(&self, count: u32) -> Result<u32, Stopped> {
+        let done = self.call(move |driver| {
+            let id = driver.engine.request_acks(count, driver.now());
+            driver.acks.subscribe(id)
+        });
+        done.await?.await.map_err(|_| Stopped)
+    }
+}
+
+/// Serves the engine's queries until the node stops.
+pub(crate) async fn query_released_peers(node: NodeHandle, mut queries: mpsc::UnboundedReceiver<Query>) {
+    let mut wanted: HashMap<NodeId, watch::Sender<(Writer, u32)>> = HashMap::new();
+    let mut tasks = JoinSet::new();
+    while let Some(Query { peer, writer, sequence }) = queries.recv().await {
+        while tasks.try_join_next().is_some() {}
+        wanted.retain(|_, task| !task.is_closed());
+        let latest = (writer, sequence);
+        if wanted.get(&peer).is_none_or(|task| task.send(latest.clone()).is_err()) {
+            let (sender, receiver) = watch::channel(latest);
+            wanted.insert(peer.clone(), sender);
+            tasks.spawn(poll(node.clone(), peer, receiver));
+        }
+    }
+}
+
+/// Polls `peer` until it has the wanted writes, and reports its progress to the engine. Returns when no further
+/// writes have been wanted for [`ACKS_TIMEOUT`].
+async fn poll(node: NodeHandle, peer: NodeId, mut wanted: watch::Receiver<(Writer, u32)>) {
+    let Ok(client) = peers::client(&node, &peer, Role::Read).await else { return };
+    let limit = Duration::from_micros(ACKS_TIMEOUT.as_micros());
+    loop {
+        let (writer, sequence) = wanted.borrow_and_update().clone();
+        let path = format!("seen/{}/{}", writer.node, writer.generation.0);
+        let received = async {
+            loop {
+                if let Ok(SeenView { writes }) = client.get(&path).await
+                    && writes >= sequence
+                {
+                    return writes;
+                }
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        if let Ok(writes) = timeout(limit, received).await {
+            let peer = peer.clone();
+            // If the node has stopped, this task is about to be aborted.
+            let _ =
+                node.call(move |driver| driver.engine.report_ack(&peer, &writer, writes, driver.now())).await;
+        }
+        if !matches!(timeout(limit, wanted.changed()).await, Ok(Ok(()))) {
+            return;
+        }
+    }
+}
