@@ -39,6 +39,6 @@ pub struct IncidentView {
     /// When the incident ended, in microseconds since the Unix epoch, or null while it is open.
     pub until_us: Option<u64>,
     /// The state that followed: a member's status, a service's health, `restarted`, `withdrawn`, `gone with
-    /// its node`, or `expired` for a merge. Null while the incident is open.
+    /// its node`, `removed` if the member was purged, or `expired` for a merge. Null while the incident is open.
     pub then: Option<String>,
 }

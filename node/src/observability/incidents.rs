@@ -17,6 +17,9 @@ const CAUSE_WITHIN: Duration = Duration::from_secs(10);
 /// The state of a service that its node no longer publishes.
 const WITHDRAWN: &str = "withdrawn";
 
+/// The state of a member that has been removed from the member list.
+const REMOVED: &str = "removed";
+
 /// The `service` of a merge incident. The dashboard shows an incident without a service as an outage of its
 /// node. The space prevents a collision with a real service.
 const MERGE_SUBJECT: &str = "cluster data";
@@ -55,9 +58,11 @@ impl Incidents {
                 if let Some(before) = before.filter(|before| *before != run && !is_trouble) {
                     self.begin((id, None), Status::Down.as_str(), before, now);
                 }
-                // A change from down to left is an operator's `forget`, which closes the incident without
-                // opening another.
-                let was_purged = was.is_none() && self.open((id, None)).is_some();
+                // A change from down, left or purged to left is an operator's `forget`, which closes the
+                // incident without opening another.
+                let latest = self.kept.iter().rfind(|it| it.node == *id && it.service.is_none());
+                let was_purged = was.is_none()
+                    && latest.is_some_and(|it| it.then.as_deref().is_none_or(|it| it == REMOVED));
                 let is_forgotten = status == Status::Left
                     && (was_purged || matches!(was, Some(Status::Down | Status::Left)));
                 self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
@@ -98,13 +103,15 @@ impl Incidents {
             // A failure before a successful connection does not explain later incidents.
             Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
             Event::Round { .. } => {
-                let is_open_merge = |it: &&mut IncidentView| {
-                    it.until_us.is_none() && it.service.as_deref() == Some(MERGE_SUBJECT)
-                };
-                for merge in self.kept.iter_mut().filter(is_open_merge) {
-                    if now.since(Instant::from_micros(merge.since_us)) >= MERGE_OPEN_FOR {
-                        (merge.until_us, merge.then) = (Some(now.as_micros()), Some("expired".to_owned()));
-                    }
+                // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
+                for open in self.kept.iter_mut().filter(|it| it.until_us.is_none()) {
+                    let then = if open.service.as_deref() == Some(MERGE_SUBJECT) {
+                        (now.since(Instant::from_micros(open.since_us)) >= MERGE_OPEN_FOR)
+                            .then_some("expired")
+                    } else {
+                        members.member(&open.node).is_none().then_some(REMOVED)
+                    };
+                    (open.until_us, open.then) = then.map(|then| (now.as_micros(), then.to_owned())).unzip();
                 }
             }
             _ => {}
@@ -156,7 +163,7 @@ impl Incidents {
         let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
         if let Some(open) = self.open(subject) {
             // A suspicion that ends with the member being down is a single incident.
-            if open.state == state
+            if (open.state == state && is_trouble)
                 || (state == Status::Down.as_str() && open.state == Status::Suspect.as_str())
             {
                 return state.clone_into(&mut open.state);
@@ -252,6 +259,21 @@ mod tests {
         check(&[(1, Alive), (1, Alive), (2, Alive)], &["down () 2..2 restarted"]);
         check(&[(1, Alive), (1, Suspect), (1, Left)], &["suspect (refused) 1..2 left", "left () <2.."]);
         check(&[(1, Down), (1, Left)], &["down (refused) <0..1 left"]);
+    }
+
+    #[test]
+    fn forgetting_a_member_that_has_left_closes_its_incident() {
+        check(&[(1, Status::Alive), (1, Status::Left), (1, Status::Left)], &["left () 1..2 left"]);
+    }
+
+    #[test]
+    fn purge_closes_the_incident_and_a_later_forget_opens_none() {
+        let mut incidents = Incidents::default();
+        play(&mut incidents, "c", &[(1, Status::Down)]);
+        incidents.on_event(&Event::Round { number: 1 }, &Members::default(), Instant::from_micros(5));
+        play(&mut incidents, "c", &[(1, Status::Left)]);
+        let ends: Vec<_> = incidents.list().incidents.into_iter().map(|it| (it.until_us, it.then)).collect();
+        assert_eq!(ends, [(Some(5), Some(REMOVED.to_owned()))]);
     }
 
     #[test]
