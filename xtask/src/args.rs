@@ -36,7 +36,12 @@ pub(crate) enum Command {
         names: Vec<String>,
     },
     /// Benchmark hot paths, the simulator and real nodes, and write docs/benchmarks.md (about ten minutes)
+    ///
+    /// etcd and Consul are measured too if their programs are on PATH.
     Bench {
+        /// The sections to measure [default: all]
+        #[arg(value_name = "SECTION")]
+        sections: Vec<crate::bench::Section>,
         /// Run a shorter set and print the results
         #[arg(long)]
         quick: bool,
@@ -113,8 +118,11 @@ mod tests {
             ("demo", Command::Demo { arguments: vec![] }),
             ("demo --help", Command::Demo { arguments: strings("--help") }),
             ("demo --nodes 3 --no-open", Command::Demo { arguments: strings("--nodes 3 --no-open") }),
-            ("bench", Command::Bench { quick: false }),
-            ("bench --quick", Command::Bench { quick: true }),
+            ("bench", Command::Bench { sections: vec![], quick: false }),
+            (
+                "bench busy --quick",
+                Command::Bench { sections: vec![crate::bench::Section::Busy], quick: true },
+            ),
             ("tables", Command::Tables { names: vec![] }),
             ("tables idle", Command::Tables { names: strings("idle") }),
             ("soak --minutes 1", Command::Soak { arguments: strings("--minutes 1") }),

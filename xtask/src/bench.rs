@@ -1,15 +1,17 @@
 //! Runs the benchmarks and writes `docs/benchmarks.md`.
 //!
 //! Criterion measures the hot paths (`core/benches`) and the simulator (`sim/benches`), and `rumormill bench spread`
-//! measures real nodes. The figures for other gossip libraries were measured separately and are constants here.
+//! and the examples `compare` and `busy_node` measure real nodes. The figures for other gossip libraries were measured
+//! separately and are constants here.
 
 use crate::{process, project::Project};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use std::{
+    ffi::OsStr,
     fmt::Write as _,
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
@@ -74,7 +76,7 @@ figures. [Simulation results](simulations.md) covers larger clusters and network
 ";
 
 /// Start of the section with the Criterion results.
-const PATHS: &str = "\
+const PATHS: &str = "
 ## Hot paths and simulator
 
 Mean times, measured with Criterion.
@@ -87,9 +89,10 @@ Mean times, measured with Criterion.
 const SPREAD: &str = "
 ## Propagation to all nodes
 
-Real nodes over WebSocket on loopback, without TLS, with default settings except for the interval. Writes are made one at a
-time on random nodes. Idle figures are per node and are taken before the first write. *Resident* memory includes the binary,
-which all processes share; *private* memory is the cost of one more node.
+Real nodes over WebSocket on loopback, with default settings except for the interval. Separate processes have a cluster key
+and use TLS, and nodes in one process do not. Bytes exclude all headers. Writes are made one at a time on random nodes. Idle
+figures are per node and are taken before the first write. *Resident* memory includes the binary, which all processes share;
+*private* memory is the cost of one more node.
 
 | Nodes | Interval | Cluster formed | p50 | p99 | Lost | Messages per write | Bytes per write | Idle messages/s | Idle B/s | Idle CPU µs/s | Resident KiB | Private KiB |
 | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |
@@ -136,34 +139,104 @@ ends. It also serves the HTTP API, metrics and dashboard, and keeps a trace of r
 individually.
 ";
 
-/// Heading of the last section, which is maintained by hand and is preserved when the page is rewritten.
+/// The opening text of the comparison with etcd and Consul.
+const SERVERS: &str = "
+## Comparison with etcd and Consul
+
+Three nodes of each system on loopback, with data directories, measured in turn in one run. Rumormill has a cluster key, so
+its nodes use TLS and its clients present a token. The client uses HTTP/1.1 without TLS and 16 connections, and writes
+10,000 keys of 16 bytes with values of 32 bytes to the leader. Each figure is the median of three rounds. To repeat the
+run, put `etcd` and `consul` on `PATH` and run `cargo xtask bench servers`.
+
+**The guarantees differ.** A write to etcd or Consul is linearizable and is on two disks. With `durable=true&acks=1`, a
+Rumormill write is on one disk and in a second node's memory, and a default write is in one node's memory. etcd is driven
+through its JSON gateway, which is slower than gRPC. Reads go to a follower and may be stale in all systems.
+
+";
+
+/// A generated section of the page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Section {
+    /// Throughput and latency beside etcd and Consul, and the memory of a large store
+    Servers,
+    /// Hot paths and the simulator
+    Paths,
+    /// Propagation to all nodes, and the comparison with gossip libraries
+    Spread,
+    /// A busy node
+    Busy,
+}
+
+/// The sections in page order, each with its opening text.
+const SECTIONS: [(Section, &str); 4] =
+    [(Section::Servers, SERVERS), (Section::Paths, PATHS), (Section::Spread, SPREAD), (Section::Busy, BUSY)];
+
+/// Heading of the last section, which is maintained by hand.
 const RECORDED: &str = "\n## Recorded measurements\n";
 
-/// Runs all benchmarks and rewrites `docs/benchmarks.md`. With `quick`, runs a reduced set and prints the
-/// result instead.
-pub(crate) fn run(project: &Project, quick: bool) -> Result<()> {
+/// Measures the `selected` sections, or all if none is selected, and rewrites them in `docs/benchmarks.md`.
+/// With `quick`, runs a reduced set and prints the result instead.
+pub(crate) fn run(project: &Project, selected: &[Section], quick: bool) -> Result<()> {
     let path = project.root().join(PAGE);
     let previous = fs::read_to_string(&path).with_context(|| format!("failed to read {PAGE}"))?;
-    let recorded = recorded(&previous)?;
+    let previous = split(&previous)?;
     let mut page = String::from(INTRODUCTION);
     machine(&mut page);
-    paths(project, quick, &mut page)?;
-    spreads(project, quick, &mut page)?;
-    busy(project, quick, &mut page)?;
+    for ((section, _), previous) in SECTIONS.into_iter().zip(&previous) {
+        match section {
+            _ if !selected.is_empty() && !selected.contains(&section) => {
+                page += if quick { "" } else { previous }
+            }
+            Section::Servers => servers(project, quick, &mut page)?,
+            Section::Paths => paths(project, quick, &mut page)?,
+            Section::Spread => spreads(project, quick, &mut page)?,
+            Section::Busy => busy(project, quick, &mut page)?,
+        }
+    }
     if quick {
         println!("{page}");
         return Ok(());
     }
-    fs::write(path, page + recorded).with_context(|| format!("failed to write {PAGE}"))?;
+    fs::write(path, page + previous[SECTIONS.len()]).with_context(|| format!("failed to write {PAGE}"))?;
     println!("wrote {PAGE}");
     Ok(())
 }
 
-/// Returns the last section of `page`, from the [`RECORDED`] heading to the end.
-fn recorded(page: &str) -> Result<&str> {
-    let start =
-        page.find(RECORDED).with_context(|| format!("{PAGE} has no heading '{}'", RECORDED.trim()))?;
-    Ok(&page[start..])
+/// Returns the text of each of [`SECTIONS`], followed by that of the recorded measurements.
+fn split(page: &str) -> Result<Vec<&str>> {
+    let openings = SECTIONS.iter().map(|(_, opening)| *opening).chain([RECORDED]);
+    let start = |opening: &str| {
+        let heading = opening.trim_start().lines().next().unwrap_or_default();
+        page.find(&format!("\n{heading}\n")).with_context(|| format!("{PAGE} has no heading '{heading}'"))
+    };
+    let starts = openings.map(start).chain([Ok(page.len())]).collect::<Result<Vec<usize>>>()?;
+    ensure!(starts.is_sorted(), "the sections of {PAGE} are out of order");
+    Ok(starts.windows(2).map(|pair| &page[pair[0]..pair[1]]).collect())
+}
+
+/// Builds the release binary and returns its path.
+fn release_binary(project: &Project) -> Result<PathBuf> {
+    process::open(project.cargo().args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
+    Ok(project.target().join("release").join("rumormill"))
+}
+
+/// Runs an example of `rumormill-node` in a release build, and returns its output.
+fn example(project: &Project, name: &str, arguments: &[&OsStr]) -> Result<String> {
+    let mut command = project.cargo();
+    command.args(["run", "--locked", "--release", "--package", "rumormill-node", "--example", name, "--"]);
+    let output = command.args(arguments).stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "the {name} example failed ({})", output.status);
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Measures Rumormill, and etcd and Consul if they are on `PATH`.
+fn servers(project: &Project, quick: bool, page: &mut String) -> Result<()> {
+    let program = release_binary(project)?;
+    let arguments: Vec<_> =
+        [program.as_os_str()].into_iter().chain(quick.then_some("--quick".as_ref())).collect();
+    page.push_str(SERVERS);
+    page.push_str(&example(project, "compare", &arguments)?);
+    Ok(())
 }
 
 fn machine(page: &mut String) {
@@ -176,7 +249,7 @@ fn machine(page: &mut String) {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let _ = writeln!(
         page,
-        "Machine: {} with {cores} cores, {} of memory, Linux {}. Compiled with `--release`.\n",
+        "Machine: {} with {cores} cores, {} of memory, Linux {}. Compiled with `--release`.",
         after(&read("/proc/cpuinfo"), "model name"),
         after(&read("/proc/meminfo"), "MemTotal"),
         read("/proc/sys/kernel/osrelease").trim(),
@@ -246,9 +319,10 @@ fn time(nanos: u64) -> String {
 
 /// Measures propagation between real nodes on loopback, and appends the results and the library comparison.
 fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
-    let mut build = project.cargo();
-    process::open(build.args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
-    let program = project.target().join("release").join("rumormill");
+    let program = release_binary(project)?;
+    let key_file = project.target().join("bench.key");
+    let _ = fs::remove_file(&key_file);
+    process::open(Command::new(&program).args(["keygen", "--key-file"]).arg(&key_file))?;
     page.push_str(SPREAD);
     let (mut ours, mut failed) = (String::new(), String::new());
     for row in SPREADS {
@@ -263,7 +337,7 @@ fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
             (true, true) => "processes, one key",
             (false, _) => "in one process",
         };
-        let found = match spread(&program, &row, updates)? {
+        let found = match spread(&program, &key_file, &row, updates)? {
             Ok(found) => found,
             Err(why) => {
                 let _ = writeln!(failed, "\nNot measured with {nodes} nodes ({place}): {why}");
@@ -307,28 +381,15 @@ fn spreads(project: &Project, quick: bool, page: &mut String) -> Result<()> {
 
 /// Measures the `/healthz` latency of a node under load.
 fn busy(project: &Project, quick: bool, page: &mut String) -> Result<()> {
-    let mut command = project.cargo();
-    command.args([
-        "run",
-        "--locked",
-        "--release",
-        "--package",
-        "rumormill-node",
-        "--example",
-        "busy_node",
-        "--",
-    ]);
-    let output = command.arg(if quick { "100000" } else { "1000000" }).stderr(Stdio::inherit()).output()?;
-    ensure!(output.status.success(), "the busy_node example failed ({})", output.status);
-    let said = String::from_utf8_lossy(&output.stdout);
-    let figures = said.lines().filter(|line| !line.starts_with(' ')).map(|line| format!("- {line}\n"));
+    let text = example(project, "busy_node", &[if quick { "100000" } else { "1000000" }.as_ref()])?;
+    let figures = text.lines().filter(|line| !line.starts_with(' ')).map(|line| format!("- {line}\n"));
     page.push_str(BUSY);
     page.extend(figures);
     Ok(())
 }
 
 /// Runs `rumormill bench spread` once. Returns its JSON summary, or its error message if it failed.
-fn spread(program: &Path, row: &Row, updates: u64) -> Result<Result<Value, String>> {
+fn spread(program: &Path, key_file: &Path, row: &Row, updates: u64) -> Result<Result<Value, String>> {
     let Row { nodes, processes, one_key, interval_ms } = row;
     let mut command = Command::new(program);
     command.args(["bench", "spread", "--json", "--listen", LISTEN, "--idle-s", "10"]);
@@ -336,6 +397,9 @@ fn spread(program: &Path, row: &Row, updates: u64) -> Result<Result<Value, Strin
     command.args(["--interval-ms", &interval_ms.to_string()]);
     for (flag, _) in [("--processes", processes), ("--one-key", one_key)].into_iter().filter(|(_, is)| **is) {
         command.arg(flag);
+    }
+    if *processes {
+        command.arg("--key-file").arg(key_file);
     }
     let output = command.stderr(Stdio::piped()).output().context("failed to run the release binary")?;
     let said = String::from_utf8_lossy(&output.stderr);
@@ -356,11 +420,13 @@ mod tests {
     #[test]
     fn page_contains_the_fixed_text_and_the_recorded_section() {
         let page = fs::read_to_string(Project::find().unwrap().root().join(PAGE)).unwrap();
-        let generated = page.strip_suffix(recorded(&page).unwrap()).unwrap();
-        for text in [INTRODUCTION, PATHS, SPREAD, LIBRARIES, PEERS, REMARKS, BUSY] {
+        let sections = split(&page).unwrap();
+        assert!(page.ends_with(&sections.concat()));
+        let generated = page.strip_suffix(sections[SECTIONS.len()]).unwrap();
+        for text in [INTRODUCTION, SERVERS, PATHS, SPREAD, LIBRARIES, PEERS, REMARKS, BUSY] {
             assert!(generated.contains(text), "{PAGE} does not contain:\n{text}");
         }
-        assert!(recorded(generated).is_err());
+        assert!(split(generated).is_err());
     }
 
     #[test]

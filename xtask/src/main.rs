@@ -55,7 +55,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Verify => verify::run(&project()?),
         Command::Fix => verify::fix(&project()?),
         Command::Web { node } => web::run(&project()?, &node),
-        Command::Bench { quick } => bench::run(&project()?, quick),
+        Command::Bench { sections, quick } => bench::run(&project()?, &sections, quick),
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),
