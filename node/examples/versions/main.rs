@@ -4,6 +4,7 @@
 //! This file lists the checks. `nodes` manages binaries and node processes, `commands` compares the output of
 //! commands, and `updates` tests upgrades.
 
+mod acks;
 mod commands;
 mod nodes;
 mod updates;
@@ -32,6 +33,7 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
     check("current client with released nodes", || {
         before.compare(&commands::answers(released, current, released)?)
     })?;
+    check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");

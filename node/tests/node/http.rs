@@ -321,6 +321,24 @@ async fn answer_once(listener: &TcpListener, answer: &str) -> String {
 }
 
 #[tokio::test]
+async fn library_waits_for_acks_without_polling() {
+    let nodes = cluster(3, |builder| builder).await;
+    let write = async |number: u32| {
+        nodes[0].set(&format!("k{number}"), number).await.expect("set");
+        nodes[0].wait_for_acks(2).await.expect("the node is running")
+    };
+    assert_eq!(write(0).await, 2);
+    for number in 1..20 {
+        assert_eq!(write(number).await, 2);
+        assert_eq!(nodes[2].get(&format!("k{number}")).await.expect("get"), Some(json!(number)));
+    }
+    let metrics = request(&nodes[1], "GET", "/metrics", &[], "").await.body;
+    assert!(!metrics.contains(r#"http_request_seconds_count{code="200""#), "the peer was polled: {metrics}");
+    let metrics = request(&nodes[1], "GET", "/metrics", &[], "").await.body;
+    assert!(metrics.contains(r#"http_request_seconds_count{code="200""#), "requests are counted: {metrics}");
+}
+
+#[tokio::test]
 async fn write_waits_for_requested_acks() {
     let nodes = cluster(3, |builder| builder).await;
     let put = async |path: &str| request(&nodes[0], "PUT", path, &[], r#"{"value": 1}"#).await;
