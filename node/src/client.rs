@@ -359,8 +359,8 @@ impl Client {
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
         let broken = |error: hyper::Error| self.unexpected(format!("HTTP protocol error ({error})"));
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
-            let no_tls = "does not use TLS, so it has no cluster key; start it with the cluster's key file, or \
-                 connect with --insecure";
+            let no_tls = "does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with the \
+                 cluster's key file, bypass the proxy or make it forward TCP, or connect with --insecure";
             if trust::is_plaintext_peer(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
         })?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;

@@ -30,6 +30,6 @@ pub(crate) fn check(workers: usize) -> anyhow::Result<()> {
         threads.map(|threads| threads.into_iter().for_each(|thread| drop(thread.join())))
     })
     .with_context(|| {
-        format!("failed to start {count} threads; raise the process limit (`ulimit -u`, `TasksMax` or the container's PID limit)")
+        format!("failed to start {count} threads in addition to the main thread; raise the process limit (`ulimit -u`, `TasksMax` or the container's PID limit)")
     })
 }
