@@ -78,6 +78,18 @@ pub enum CapacityLevel {
     Full,
 }
 
+/// The fields of an entry, or of a write to a key, that [`EntryView`](crate::EntryView) and
+/// [`SetBody`](crate::SetBody) do not contain.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct EntryExtension {
+    /// True if the register contains raw bytes instead of JSON. `value` then lists the bytes as numbers from 0
+    /// to 255. Watch events omit this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub binary: bool,
+}
+
 /// The fields of an error response that [`Problem`](crate::Problem) does not contain.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

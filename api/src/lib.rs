@@ -21,7 +21,7 @@ pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
 pub use extension::{
-    CapacityLevel, CapacityView, Extended, ExtendedStatus, ProblemExtension, StatusExtension,
+    CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedStatus, ProblemExtension, StatusExtension,
 };
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,

@@ -210,14 +210,27 @@ impl NodeHandle {
     pub(crate) async fn page(
         &self,
         prefix: &str,
-        mut after: Option<String>,
+        after: Option<String>,
         limit: usize,
     ) -> Result<(Vec<Entry>, Option<String>), Stopped> {
+        self.page_with(prefix, after, limit, |_, entry| entry).await
+    }
+
+    /// Like [`page`](Self::page), but passes each entry through `map` while the store is unchanged.
+    pub(crate) async fn page_with<T: Send + 'static>(
+        &self,
+        prefix: &str,
+        mut after: Option<String>,
+        limit: usize,
+        map: fn(&rumormill_core::Engine<rumormill_core::Store>, Entry) -> T,
+    ) -> Result<(Vec<T>, Option<String>), Stopped> {
         let mut all = Vec::new();
         loop {
             let (prefix, most) = (prefix.to_owned(), SLICE.min(limit - all.len()));
-            let slice =
-                self.call(move |driver| convert::page(&driver.engine, &prefix, after.as_deref(), most));
+            let slice = self.call(move |driver| {
+                let (entries, next) = convert::page(&driver.engine, &prefix, after.as_deref(), most);
+                (entries.into_iter().map(|entry| map(&driver.engine, entry)).collect::<Vec<_>>(), next)
+            });
             let (entries, next) = slice.await?;
             all.extend(entries);
             if next.is_none() || all.len() >= limit {

@@ -7,7 +7,7 @@ use super::condition::{ReadPreconditions, WritePrecondition, tagged};
 use super::peers;
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
 use crate::handle::{NodeHandle, SLICE, Stopped};
-use crate::runtime::convert::Entry;
+use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use crate::write::{ChangeError, Checked, Condition};
 use axum::Json;
 use axum::body::Body;
@@ -17,12 +17,12 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::exact;
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, EntryView, KeyList, SeenView, SetBody, SetChange, SetChanged,
-    SetKind, SetView,
+    CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, SeenView, SetBody, SetChange,
+    SetChanged, SetKind, SetView,
 };
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -72,6 +72,26 @@ struct WriteQuery {
     /// `rumormill-acks` header gives the number of acknowledgements. The write takes effect in either case.
     #[param(minimum = 1, maximum = 16)]
     acks: Option<u32>,
+}
+
+/// [`exact::SetBody`] with its [`EntryExtension`]. serde cannot flatten a struct that contains raw JSON.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ExtendedSetBody {
+    value: exact::Json,
+    ttl_ms: Option<u64>,
+    #[serde(default)]
+    kind: SetKind,
+    #[serde(default)]
+    binary: bool,
+}
+
+/// A [`KeyList`] of extended entries.
+#[derive(Serialize)]
+struct ExtendedKeyList {
+    keys: Vec<ExtendedEntry>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
 }
 
 /// The requested and received numbers of acknowledgements.
@@ -131,9 +151,10 @@ async fn keys(
         let detail = format!("limit must be 1 to {PAGE_MAX}; omit it to list all keys");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
-    let (keys, next) = node.page(&prefix, after, limit.map_or(SLICE, |limit| limit as usize)).await?;
+    let count = limit.map_or(SLICE, |limit| limit as usize);
+    let (keys, next) = node.page_with(&prefix, after, count, convert::extended).await?;
     if limit.is_some() || next.is_none() {
-        return Ok(Json(exact::KeyList { keys, next }).into_response());
+        return Ok(Json(ExtendedKeyList { keys, next }).into_response());
     }
     Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(all(node, prefix, keys, next)))
         .into_response())
@@ -144,7 +165,7 @@ async fn keys(
 fn all(
     node: NodeHandle,
     prefix: String,
-    keys: Vec<Entry>,
+    keys: Vec<ExtendedEntry>,
     next: Option<String>,
 ) -> impl Stream<Item = Result<Vec<u8>, Stopped>> {
     let begun = stream::iter([Ok(text(&keys, "{\"keys\":["))]);
@@ -152,7 +173,7 @@ fn all(
         let (node, prefix) = (node.clone(), prefix.clone());
         async move {
             let Some(after) = next else { return Ok(None) };
-            let (keys, next) = node.page(&prefix, Some(after), SLICE).await?;
+            let (keys, next) = node.page_with(&prefix, Some(after), SLICE, convert::extended).await?;
             let mut text = if keys.is_empty() { Vec::new() } else { text(&keys, ",") };
             if next.is_none() {
                 text.extend(b"]}");
@@ -164,7 +185,7 @@ fn all(
 }
 
 /// Encodes entries as JSON array items without the brackets, preceded by `before`.
-fn text(keys: &[Entry], before: &str) -> Vec<u8> {
+fn text(keys: &[ExtendedEntry], before: &str) -> Vec<u8> {
     let list = serde_json::to_vec(keys).expect("entries always encode");
     [before.as_bytes(), &list[1..list.len() - 1]].concat()
 }
@@ -184,9 +205,12 @@ async fn key(
     Named(key): Named,
     known: ReadPreconditions,
 ) -> Result<Response, Failure> {
-    Key::new(&key)?;
-    let entry = node.entry_view(&key).await?.ok_or_else(|| no_such_key(&key))?;
-    known.answer(&entry, Json(&entry))
+    let name = Key::new(&key)?;
+    let read = node.call(move |driver| {
+        convert::entry(&driver.engine, &name).map(|entry| convert::extended(&driver.engine, entry))
+    });
+    let entry = read.await?.ok_or_else(|| no_such_key(&key))?;
+    known.answer(&entry.base, Json(&entry))
 }
 
 /// Sets a key, optionally with a TTL.
@@ -198,7 +222,6 @@ async fn key(
     WritePrecondition, WriteQuery,
 ), responses(
     (status = 200, description = "The entry after the write", body = EntryView),
-    (status = 202, description = "The entry after the write, which fewer nodes acknowledged than requested", body = EntryView),
     (status = 409, description = "The key has another kind"),
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
@@ -207,28 +230,34 @@ async fn set_key(
     Named(key): Named,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
-    problem::Body(exact::SetBody { value, ttl_ms, kind }): problem::Body<exact::SetBody>,
+    problem::Body(ExtendedSetBody { value, ttl_ms, kind, binary }): problem::Body<ExtendedSetBody>,
 ) -> Result<Response, Failure> {
+    let invalid =
+        |detail| problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", detail);
     let change = match (kind, ttl_ms) {
+        (SetKind::Register, ttl) if binary => {
+            let bytes: Vec<u8> = serde_json::from_str(value.0.get())
+                .map_err(|_| invalid("a binary value must be a list of numbers from 0 to 255"))?;
+            Checked::set(Value::bytes(&bytes).map_err(ChangeError::from)?, ttl.map(Duration::from_millis))?
+        }
+        _ if binary => return Err(invalid("only registers support binary values; omit binary or kind")),
         (SetKind::Register, ttl) => Checked::set(stored(&value)?, ttl.map(Duration::from_millis))?,
         (SetKind::MultiValue, None) => Checked::Put(stored(&value)?),
         (SetKind::Conflict, None) if let Ok(values @ [_, ..]) = listed(&value).as_deref() => {
             Checked::PutAll(values.iter().map(stored).collect::<Result<_, _>>()?)
         }
         (SetKind::Conflict, None) => {
-            let detail = "the kind 'conflict' requires a list of at least one value";
-            let status = StatusCode::UNPROCESSABLE_ENTITY;
-            return Err(problem(status, "invalid-body", "Invalid request body", detail));
+            return Err(invalid("the kind 'conflict' requires a list of at least one value"));
         }
         (SetKind::MultiValue | SetKind::Conflict, Some(_)) => {
-            let detail = "only registers support a TTL; omit ttl_ms or kind";
-            let status = StatusCode::UNPROCESSABLE_ENTITY;
-            return Err(problem(status, "invalid-body", "Invalid request body", detail));
+            return Err(invalid("only registers support a TTL; omit ttl_ms or kind"));
         }
     };
     let (written, acks) = write(&node, &key, change, wanted.into(), query).await?;
-    let entry = written.1.expect("the entry exists after the write");
-    Ok(answer(acks, tagged(&entry, Json(&entry))))
+    let mut entry =
+        ExtendedEntry::new(written.1.expect("the entry exists after the write"), EntryExtension::default());
+    entry.extension.binary = binary;
+    Ok(answer(acks, tagged(&entry.base, Json(&entry))))
 }
 
 /// Deletes a key of any kind.
@@ -359,8 +388,8 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
     let key = Key::new(name)?;
     let asked = key.clone();
     let found = node.call(move |driver| {
-        let wanted = crate::runtime::convert::entry_of(&driver.engine, &asked, kind);
-        wanted.or_else(|| crate::runtime::convert::entry(&driver.engine, &asked))
+        let wanted = convert::entry_of(&driver.engine, &asked, kind);
+        wanted.or_else(|| convert::entry(&driver.engine, &asked))
     });
     match found.await? {
         Some(entry) if entry.kind == kind => Ok(entry),
@@ -372,5 +401,5 @@ async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Fa
 /// Returns the entry that an observer's command wrote, for the reply.
 pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<Entry> {
     let key = Key::new(key).ok()?;
-    node.call(move |driver| crate::runtime::convert::entry_of(&driver.engine, &key, kind)).await.ok()?
+    node.call(move |driver| convert::entry_of(&driver.engine, &key, kind)).await.ok()?
 }

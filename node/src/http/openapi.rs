@@ -18,8 +18,11 @@ use super::config::{self, Configuration};
 use crate::handle::NodeHandle;
 use axum::routing::get;
 use axum::{Json, Router};
-use rumormill_api::{Problem, ProblemExtension, StatusExtension, StatusView};
-use serde_json::{Value, json};
+use rumormill_api::{
+    EntryExtension, EntryView, Problem, ProblemExtension, SetBody, StatusExtension, StatusView,
+};
+use serde_json::{Map, Value, json};
+use std::borrow::Cow;
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 
@@ -38,7 +41,7 @@ const BASE: &str = "/api/v1";
         (name = "cluster", description = "Node status, membership, services and run-time settings"),
         (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
-    components(schemas(Problem, ProblemExtension, StatusExtension)),
+    components(schemas(EntryExtension, Problem, ProblemExtension, StatusExtension)),
 )]
 struct Document;
 
@@ -57,8 +60,10 @@ pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<Nod
 
 /// Adds the parts of the document that the route annotations omit.
 fn complete(document: &mut Value) {
-    extend::<Problem, ProblemExtension>(&mut document["components"]["schemas"]);
-    extend::<StatusView, StatusExtension>(&mut document["components"]["schemas"]);
+    let schemas = &mut document["components"]["schemas"];
+    extend::<ProblemExtension>(schemas, &[Problem::name()]);
+    extend::<StatusExtension>(schemas, &[StatusView::name()]);
+    extend::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::described();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
@@ -68,7 +73,12 @@ fn complete(document: &mut Value) {
     for item in paths.values_mut().filter_map(Value::as_object_mut) {
         for operation in item.values_mut() {
             let takes_body = operation.get("requestBody").is_some();
+            let mut parameters = operation.get("parameters").and_then(Value::as_array).into_iter().flatten();
+            let is_write = parameters.any(|parameter| parameter["name"] == "acks");
             let Some(responses) = operation["responses"].as_object_mut() else { continue };
+            if is_write {
+                describe_write(responses);
+            }
             let mut may_answer = |status: &str, why: &str| {
                 responses.entry(status).or_insert_with(|| json!({ "description": why }));
             };
@@ -77,6 +87,9 @@ fn complete(document: &mut Value) {
                 "503",
                 "The node is stopping, or the request needs a complete store and the node is not ready",
             );
+            may_answer("408", "The request was not received in time");
+            may_answer("421", "The request is meant for another node");
+            may_answer("504", "The request timed out, but may still take effect");
             may_answer("401", "The cluster has a key, and the request has no valid token");
             may_answer(
                 "403",
@@ -102,11 +115,33 @@ fn complete(document: &mut Value) {
     }
 }
 
-/// Moves the properties of the extension `E` into the schema of `B`, which keeps its released name.
-fn extend<B: ToSchema, E: ToSchema>(schemas: &mut Value) {
+/// Adds the responses that result from the parameters `acks` and `durable`, and from the store's limits.
+fn describe_write(responses: &mut Map<String, Value>) {
+    responses["200"]["headers"]["rumormill-acks"] = json!({
+        "description": "The number of other nodes that acknowledged the write, if `acks` was given",
+        "schema": { "type": "integer", "minimum": 0 },
+    });
+    let mut accepted = responses["200"].clone();
+    accepted["description"] = "The write took effect, but fewer nodes acknowledged it than requested".into();
+    responses.insert("202".into(), accepted);
+    let no_disk = "`durable` is set and the node has no data directory";
+    let conflict = match responses.get("409").and_then(|response| response["description"].as_str()) {
+        Some(other) => format!("{other}; or {no_disk}"),
+        None => no_disk.to_owned(),
+    };
+    responses.insert("409".into(), json!({ "description": conflict }));
+    let full =
+        "The store is full and nothing was written; or a `durable` write took effect but is not on disk";
+    responses.insert("507".into(), json!({ "description": full }));
+}
+
+/// Moves the properties of the extension `E` into the schemas named `bases`, which keep their released names.
+fn extend<E: ToSchema>(schemas: &mut Value, bases: &[Cow<'_, str>]) {
     let extension = schemas.as_object_mut().and_then(|schemas| schemas.remove(E::name().as_ref()));
     let extension = extension.expect("the extension is listed in `Document`");
     for (name, property) in extension["properties"].as_object().into_iter().flatten() {
-        schemas[B::name().as_ref()]["properties"][name] = property.clone();
+        for base in bases {
+            schemas[base.as_ref()]["properties"][name] = property.clone();
+        }
     }
 }

@@ -121,6 +121,20 @@ pub(crate) fn changed(
 /// An entry as the HTTP API sends it, with numbers at full precision.
 pub(crate) type Entry = exact::EntryView;
 
+/// An entry with the fields that were added after 0.1.1.
+pub(crate) type ExtendedEntry = rumormill_api::Extended<Entry, rumormill_api::EntryExtension>;
+
+/// Adds the newer fields to an entry that has just been read from `engine`.
+pub(crate) fn extended(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
+    let mut extension = rumormill_api::EntryExtension::default();
+    // Bytes are shown as a list, so other values need no second lookup.
+    if entry.kind == Kind::Register && entry.value.0.get().starts_with('[') {
+        let value = Key::new(&entry.key).ok().and_then(|key| engine.state().register(&key));
+        extension.binary = matches!(value, Some(rumormill_core::Value::Bytes(_)));
+    }
+    ExtendedEntry::new(entry, extension)
+}
+
 /// Converts an entry to the library's type, whose numbers are limited to machine precision.
 pub(crate) fn plain(entry: Entry) -> EntryView {
     let Entry { key, kind, value, author, stamp_us, expires_us, version } = entry;

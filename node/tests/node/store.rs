@@ -332,6 +332,26 @@ async fn watch_with_stale_event_id_gets_reset_and_snapshot() {
 }
 
 #[tokio::test]
+async fn openapi_document_describes_every_outcome_of_a_write() {
+    let node = node("outcomes").start().await.expect("start");
+    let document = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
+    let writes = [
+        ("keys/{key}", "put"),
+        ("keys/{key}", "delete"),
+        ("counters/{name}", "post"),
+        ("sets/{name}", "post"),
+    ];
+    for (path, method) in writes {
+        let responses = &document["paths"][format!("/api/v1/{path}")][method]["responses"];
+        assert!(responses["202"]["content"].is_object(), "{method} {path}");
+        assert_eq!(responses["202"]["content"], responses["200"]["content"], "{method} {path}");
+        for status in ["408", "409", "504", "507"] {
+            assert!(responses[status]["content"]["application/problem+json"].is_object(), "{path} {status}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn openapi_document_is_complete_and_consistent() {
     let node = node("described").start().await.expect("start");
     let document = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();

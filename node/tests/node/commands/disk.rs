@@ -177,6 +177,41 @@ fn removed_state_file_is_rewritten() {
 }
 
 #[test]
+fn binary_value_survives_backup_and_restore() {
+    let (old, new) = (Process::start("old", "127.0.0.1:0", &[]), Process::start("new", "127.0.0.1:0", &[]));
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let put = |node: &Process, key: &str, body: Value| {
+        runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &format!("keys/{key}"), Some(&body)))
+    };
+    // As a JSON list, the largest binary value would exceed the size limit.
+    let largest: Vec<u8> = (0..=255).cycle().take(64 * 1024).collect();
+    let values =
+        [("empty", json!([]), true), ("largest", json!(largest), true), ("list", json!([1, 2]), false)];
+    for (key, value, binary) in &values {
+        let written = put(&old, key, json!({ "value": value, "binary": binary })).expect("a valid write");
+        assert_eq!(written["binary"] == true, *binary, "{key}");
+    }
+    for (body, status) in [
+        (json!({ "value": [256], "binary": true }), 422),
+        (json!({ "value": "text", "binary": true }), 422),
+        (json!({ "value": [1], "binary": true, "kind": "multi-value" }), 422),
+        (json!({ "value": vec![0; 64 * 1024 + 1], "binary": true }), 413),
+    ] {
+        assert_eq!(put(&old, "bad", body).expect_err("invalid").status().map(u16::from), Some(status));
+    }
+    let file = data_directory("binary.jsonl");
+    std::fs::create_dir_all(file.parent().expect("a parent directory")).expect("a writable directory");
+    std::fs::write(&file, succeeds(&["backup", "--url", &old.url])).expect("a writable directory");
+    put(&new, "empty", json!({ "value": [] })).expect("a valid write");
+    let restored = new.request(&["restore", "--overwrite", &file.display().to_string()]);
+    assert_eq!((&restored["written"], &restored["replaced"]), (&json!(2), &json!(1)), "{restored}");
+    for (key, value, binary) in values {
+        let read: Value = runtime.block_on(client(&new.url).get(&format!("keys/{key}"))).expect("restored");
+        assert!(read["value"] == value && (read["binary"] == true) == binary, "{key}");
+    }
+}
+
+#[test]
 fn backup_of_every_kind_restores_into_another_cluster() {
     let old = Process::start("old", "127.0.0.1:0", &[]);
     old.request(&["set", "colour", "blue"]);

@@ -9,8 +9,8 @@ use crate::support::output::print;
 use anyhow::{bail, ensure};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
-use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, SetChange};
-use rumormill_api::{CounterBody, ExtendedStatus, RevokeBody, SetKind, StatusView};
+use rumormill_api::exact::{Json, SetBody, SetChange};
+use rumormill_api::{CounterBody, EntryExtension, Extended, ExtendedStatus, RevokeBody, SetKind, StatusView};
 use rumormill_core::store::{self, Key};
 use rumormill_core::{Generation, Kind};
 use rumormill_node::SyncState;
@@ -54,6 +54,29 @@ struct Line {
     /// Expiry time, in microseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     expires_us: Option<u64>,
+    /// Whether `value` lists the raw bytes of a register.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    binary: bool,
+}
+
+/// The fields of an API entry that a backup or a restore needs.
+#[derive(Debug, Clone, Deserialize)]
+struct EntryView {
+    key: String,
+    kind: Kind,
+    value: Json,
+    expires_us: Option<u64>,
+    #[serde(default)]
+    version: String,
+    #[serde(default)]
+    binary: bool,
+}
+
+/// One page of a key listing.
+#[derive(Deserialize)]
+struct KeyList {
+    keys: Vec<EntryView>,
+    next: Option<String>,
 }
 
 impl Line {
@@ -80,8 +103,8 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     let generation = wait_for_sync(&client, "back up", args.force).await?;
     let export = |keys: Vec<EntryView>| {
         let mut lines = String::new();
-        for EntryView { key, kind, value, expires_us, .. } in keys {
-            lines += &(serde_json::to_string(&Line { key, kind, value, expires_us })? + "\n");
+        for EntryView { key, kind, value, expires_us, binary, .. } in keys {
+            lines += &(serde_json::to_string(&Line { key, kind, value, expires_us, binary })? + "\n");
         }
         print(&lines)
     };
@@ -283,7 +306,12 @@ fn checked(mut line: Line) -> Result<Line, String> {
     if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
         return Err(format!("'{}' is a reserved key", line.key));
     }
-    let value = store::Value::raw(&line.value.0).map_err(|error| format!("'{}': {error}", line.key))?;
+    let value = match serde_json::from_str::<Vec<u8>>(line.value.0.get()) {
+        _ if !line.binary => store::Value::raw(&line.value.0),
+        Ok(bytes) if line.kind == Kind::Register => store::Value::bytes(&bytes),
+        _ => return Err(format!("'{}' is binary, so it must be a register with a list of bytes", line.key)),
+    };
+    let value = value.map_err(|error| format!("'{}': {error}", line.key))?;
     line.value = Json(value.to_raw());
     let expected = match (line.kind, &line.value) {
         (Kind::Counter, value) if sum(value).is_none() => "a whole number",
@@ -333,7 +361,7 @@ impl Restorer {
     }
 
     async fn try_to(&self, line: &Line, is_first: bool) -> anyhow::Result<Restored> {
-        let Line { key, kind, value, expires_us } = line;
+        let Line { key, kind, value, expires_us, binary } = line;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
         if left == Some(0) {
@@ -365,7 +393,7 @@ impl Restorer {
         let (missing, surplus) = (adds(&wanted, &held), adds(&held, &wanted));
         let restored = match &there {
             None => Restored::Written,
-            Some(_) if existing == Some(value) => return Ok(Restored::Kept),
+            Some(entry) if existing == Some(value) && entry.binary == *binary => return Ok(Restored::Kept),
             // Missing set elements are always added. Surplus ones are removed only with `--overwrite`.
             Some(_) if is_same_kind && *kind == Kind::Set && !self.overwrite => match missing.is_empty() {
                 true => return Ok(Restored::Kept),
@@ -416,7 +444,9 @@ impl Restorer {
             }
         };
         let ttl_ms = left.map(|ms| u64::try_from(ms).unwrap_or(u64::MAX));
-        let body = SetBody { value: value.clone(), ttl_ms, kind };
+        let mut body =
+            Extended::new(SetBody { value: value.clone(), ttl_ms, kind }, EntryExtension::default());
+        body.extension.binary = *binary;
         self.client.send_with::<Value>(Method::PUT, &format!("keys/{name}"), &condition, Some(&body)).await?;
         Ok(restored)
     }
@@ -439,6 +469,7 @@ mod tests {
             kind: Kind::Register,
             value: value.clone(),
             expires_us: None,
+            binary: false,
         };
         let expected = vec![line("a"), line("b")];
         for text in [
@@ -459,6 +490,8 @@ mod tests {
                 "line 2 is not a valid backup entry: 'a' is a counter, so",
             ),
             ("{\"key\":\"a\",\"kind\":\"set\",\"value\":1}", "must be a list"),
+            (r#"{"key":"a","kind":"register","value":[256],"binary":true}"#, "a list of bytes"),
+            (r#"{"key":"a","kind":"set","value":[1],"binary":true}"#, "must be a register"),
             ("{\"key\":\"a\",\"kind\":\"multi-value\",\"value\":[]}", "at least one value"),
             ("{\"key\":\"a\",\"kind\":\"register\"}", "missing field `value`"),
             ("{\"key\":\"\",\"kind\":\"register\",\"value\":1}", "line 1"),
