@@ -2,14 +2,18 @@
 
 use super::zone::{APEX, SERVICES, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
-use hickory_proto::rr::rdata::{CNAME, SOA};
+use hickory_proto::rr::rdata::{CNAME, NS, SOA};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
-use hickory_proto::serialize::binary::{BinDecodable, BinEncodable, BinEncoder};
+use hickory_proto::serialize::binary::{BinDecodable, BinDecoder, BinEncodable, BinEncoder};
 use rand::seq::SliceRandom;
 use std::collections::HashSet;
 
 /// Maximum size of a UDP response with EDNS, in bytes. It fits in the minimum IPv6 MTU.
 const UDP_BYTES_MAX: u16 = 1_232;
+
+/// Maximum size of a UDP response to a client on this machine, in bytes. It fits in the MTU of Linux's loopback
+/// interface, or in the default datagram limit of other systems. Some clients, such as HAProxy, never retry over TCP.
+const LOOPBACK_BYTES_MAX: u16 = if cfg!(target_os = "linux") { 65_000 } else { 8_192 };
 
 /// Maximum length of a CNAME chain within the zone.
 const ALIASES_MAX: usize = 8;
@@ -17,6 +21,7 @@ const ALIASES_MAX: usize = 8;
 #[derive(Clone, Copy)]
 pub(super) enum Transport {
     Udp,
+    LoopbackUdp,
     Tcp,
 }
 
@@ -37,6 +42,11 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
     response.metadata = Metadata::response_from_request(&asked);
     let Ok(request) = Message::from_vec(bytes) else {
         response.metadata.response_code = ResponseCode::FormErr;
+        // A response without an OPT record would mean that EDNS is unsupported (RFC 6891, section 7).
+        if let Some(query) = question_before_opt(bytes) {
+            response.queries.push(query);
+            response.edns.insert(Edns::new()).set_max_payload(UDP_BYTES_MAX);
+        }
         return response.to_vec().ok();
     };
     if let Some(theirs) = &request.edns {
@@ -56,9 +66,19 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
     };
     let limit = match transport {
         Transport::Udp => request.max_payload().min(UDP_BYTES_MAX),
+        Transport::LoopbackUdp => request.max_payload().min(LOOPBACK_BYTES_MAX),
         Transport::Tcp => u16::MAX,
     };
     encode(response, limit)
+}
+
+/// Returns the question of a malformed query, if it is intact and an OPT record follows it.
+fn question_before_opt(bytes: &[u8]) -> Option<Query> {
+    let mut decoder = BinDecoder::new(bytes);
+    Header::read(&mut decoder).ok().filter(|header| header.counts.queries == 1)?;
+    let query = Query::read(&mut decoder).ok()?;
+    Name::read(&mut decoder).ok()?;
+    (RecordType::read(&mut decoder).ok()? == RecordType::OPT).then_some(query)
 }
 
 fn is_served(query: &Query) -> bool {
@@ -73,8 +93,11 @@ impl Source<'_> {
         let mut name = query.name.clone();
         for _ in 0..ALIASES_MAX {
             let found = self.select(&name, query.query_type);
+            let is_known = !found.is_empty() || self.zone.records(&name).is_some_and(|all| !all.is_empty());
+            if !self.is_ready && (!is_known || SERVICES.zone_of(&name)) {
+                break;
+            }
             let alias = match found.first().map(|record| &record.data) {
-                first if !self.is_ready && (first.is_none() || SERVICES.zone_of(&name)) => break,
                 None => {
                     // The SOA record sets the TTL for negative caching (RFC 2308).
                     response.authorities = self.select(&APEX, RecordType::SOA);
@@ -103,22 +126,18 @@ impl Source<'_> {
     /// CNAME records.
     fn select(&self, name: &Name, wanted: RecordType) -> Vec<Record> {
         let record = |data: &RData| Record::from_rdata(name.clone(), self.ttl_s, data.clone());
-        if wanted == RecordType::SOA && *name == *APEX {
-            // The zone is never transferred, so the serial, refresh, retry and expire values are arbitrary.
-            return vec![record(&RData::SOA(SOA::new(
-                APEX.clone(),
-                Name::root(),
-                1,
-                3_600,
-                600,
-                86_400,
-                self.ttl_s,
-            )))];
+        let is_wanted = |data: &RData| wanted == RecordType::ANY || wanted == data.record_type();
+        if *name == *APEX {
+            // The zone is never transferred, so the serial, refresh, retry and expire values are arbitrary. It is
+            // never delegated either, so it is its own name server, like the locally served zones of RFC 6303.
+            let soa = SOA::new(APEX.clone(), Name::root(), 1, 3_600, 600, 86_400, self.ttl_s);
+            let all = [RData::SOA(soa), RData::NS(NS(APEX.clone()))];
+            return all.iter().filter(|data| is_wanted(data)).map(record).collect();
         }
         let all = self.zone.records(name).into_iter().flatten();
         let (mut aliases, mut found): (Vec<&RData>, Vec<&RData>) =
             all.partition(|it| matches!(it, RData::CNAME(_)));
-        found.retain(|data| wanted == RecordType::ANY || wanted == data.record_type());
+        found.retain(|data| is_wanted(data));
         let (chosen, most) = if found.is_empty() { (&mut aliases, 1) } else { (&mut found, usize::MAX) };
         chosen.shuffle(&mut rand::rng());
         chosen.iter().copied().take(most).map(record).collect()

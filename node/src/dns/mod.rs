@@ -1,9 +1,10 @@
 //! An authoritative DNS server for the zone `rumormill.`, over UDP and TCP.
 //!
 //! `zone` builds records from the members and services, `message` answers queries from them, and this file
-//! manages the sockets. The server never forwards or recurses.
+//! manages the connections. The server never forwards or recurses.
 
 mod message;
+mod udp;
 mod zone;
 
 use crate::cluster::snapshot;
@@ -16,7 +17,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -36,13 +37,10 @@ const ERROR_PAUSE: Duration = Duration::from_millis(10);
 /// little to fetch. The deadline is shared, because UDP queries are answered one at a time.
 const STARTUP_WAIT: Duration = Duration::from_secs(2);
 
-/// Maximum size of a UDP query in bytes, as RFC 6891, section 6.2.5, suggests.
-const QUERY_BYTES_MAX: usize = 4_096;
-
 /// A DNS server that is bound to its port but not yet started.
 #[derive(Debug)]
 pub struct DnsServer {
-    udp: UdpSocket,
+    udp: udp::Socket,
     tcp: TcpListener,
     local: SocketAddr,
 }
@@ -56,7 +54,7 @@ impl DnsServer {
     pub async fn bind(listen: &str) -> io::Result<Self> {
         let tcp = TcpListener::bind(listen).await?;
         let local = tcp.local_addr()?;
-        Ok(Self { udp: UdpSocket::bind(local).await?, tcp, local })
+        Ok(Self { udp: udp::Socket::bind(local).await?, tcp, local })
     }
 
     /// Returns the address that the server is bound to.
@@ -126,16 +124,20 @@ impl Responder {
     }
 }
 
-async fn serve_udp(socket: &UdpSocket, responder: &Responder) {
-    let mut query = vec![0; QUERY_BYTES_MAX];
+async fn serve_udp(socket: &udp::Socket, responder: &Responder) {
+    let mut buffer = vec![0; u16::MAX.into()];
     loop {
-        let Ok((length, client)) = socket.recv_from(&mut query).await else {
+        let Ok((queries, route)) = socket.receive(&mut buffer).await else {
             sleep(ERROR_PAUSE).await;
             continue;
         };
-        if let Some(response) = responder.respond(&query[..length], Transport::Udp).await {
-            // A client retries if it gets no response.
-            let _ = socket.send_to(&response, client).await;
+        let is_local = route.client.ip().to_canonical().is_loopback();
+        let transport = if is_local { Transport::LoopbackUdp } else { Transport::Udp };
+        for query in queries {
+            if let Some(response) = responder.respond(query, transport).await {
+                // A client retries if it gets no response.
+                let _ = socket.send(&response, route).await;
+            }
         }
     }
 }

@@ -5,7 +5,7 @@ use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
 use rumormill_api::{ClusterView, MemberView, ServiceView};
-use rumormill_core::Address;
+use rumormill_core::{Address, NodeId};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -53,7 +53,7 @@ impl Zone {
 
     fn add_node(&mut self, member: &MemberView) {
         let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
-        match name(&[member.id.as_str(), "node"]).zip(host(address.host())) {
+        match node_name(&member.id).zip(host(address.host())) {
             Some((name, host)) => self.add(name, member.status.is_active().then_some(host)),
             None => drop(self.left_out.insert(format!("node '{}'", member.id))),
         }
@@ -85,7 +85,7 @@ impl Zone {
         if let RData::CNAME(CNAME(name)) = host {
             return Some(name.clone());
         }
-        let node = name(&[instance.node.as_str(), "node"]);
+        let node = node_name(&instance.node);
         if node.as_ref().and_then(|node| self.records(node)).is_some_and(|all| all.iter().eq([host])) {
             return node;
         }
@@ -97,9 +97,16 @@ impl Zone {
     }
 
     fn add(&mut self, name: Name, records: impl IntoIterator<Item = RData>) {
-        self.records.entry(name.base_name()).or_default();
+        for labels in 1..name.iter().len() {
+            self.records.entry(name.trim_to(labels)).or_default();
+        }
         self.records.entry(name).or_default().extend(records);
     }
+}
+
+/// Returns the name of a node. Dots in its ID separate labels, as in the host name that it often contains.
+fn node_name(node: &NodeId) -> Option<Name> {
+    name(&Vec::from_iter(node.as_str().split('.').chain(["node"])))
 }
 
 /// Returns a name in the zone, or `None` if a label is invalid.

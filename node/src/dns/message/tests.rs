@@ -114,11 +114,13 @@ fn malformed_query_gets_formerr_and_unready_node_servfail() {
 #[test]
 fn node_that_is_not_ready_does_not_return_a_partial_list_of_instances() {
     let source = Source { zone: &zone(&[["shop", "10.0.0.9", "down", "alive"]]), ttl_s: 0, is_ready: false };
-    let code = |name| {
-        let bytes = query(name, "A").to_vec().expect("it encodes");
+    let code = |name, kind| {
+        let bytes = query(name, kind).to_vec().expect("it encodes");
         let response = respond(&bytes, Transport::Udp, &source).expect("a response");
         Message::from_vec(&response).expect("it decodes").metadata.response_code
     };
-    assert_eq!(code("shop.service.rumormill."), ResponseCode::ServFail);
-    assert_eq!(code("n00.node.rumormill."), ResponseCode::NoError);
+    assert_eq!(code("shop.service.rumormill.", "A"), ResponseCode::ServFail);
+    assert_eq!(code("n00.node.rumormill.", "A"), ResponseCode::NoError);
+    assert_eq!(code("n00.node.rumormill.", "AAAA"), ResponseCode::NoError);
+    assert_eq!(code("n01.node.rumormill.", "AAAA"), ResponseCode::ServFail);
 }

@@ -1,7 +1,7 @@
 use super::fixture::Fixture;
 use super::{free_ports, until};
 use crate::support::LIMIT;
-use hickory_proto::op::{Message, Query};
+use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::RecordType;
 use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
@@ -58,4 +58,78 @@ fn pipelined_tcp_queries_are_answered_despite_idle_connections() {
         stream.read_exact(&mut response).expect("a response");
         assert_eq!(answers(&response), ["5 127.0.0.1"]);
     }
+}
+
+/// Sends a query over UDP and returns the response.
+fn exchange(dns: &str, query: &[u8]) -> Message {
+    let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
+    socket.set_read_timeout(Some(LIMIT)).expect("a time");
+    socket.send_to(query, dns).expect("sent");
+    let mut response = vec![0; 65_535];
+    let length = socket.recv(&mut response).expect("a response");
+    Message::from_vec(&response[..length]).expect("it decodes")
+}
+
+/// Returns the response code and the sorted answers. The query offers a large payload size.
+fn look_up(dns: &str, name: &str, kind: RecordType) -> (ResponseCode, Vec<String>) {
+    let mut query = Message::from_vec(&query(name, kind)).expect("it decodes");
+    query.edns.insert(Edns::new()).set_max_payload(u16::MAX);
+    let response = exchange(dns, &query.to_vec().expect("it encodes"));
+    assert!(!response.metadata.truncation, "{name} {kind}");
+    let mut answers: Vec<String> = response.answers.iter().map(|record| record.data.to_string()).collect();
+    answers.sort();
+    (response.metadata.response_code, answers)
+}
+
+#[test]
+fn node_name_with_dots_resolves() {
+    let dns = free_ports(1);
+    let _node = Fixture::new("web1.eu.example", &format!("dns: {dns}\nservices: [{{name: shop, port: 81}}]"));
+    for (name, kind, records) in [
+        ("web1.eu.example.node.rumormill.", RecordType::A, &["127.0.0.1"][..]),
+        ("eu.example.node.rumormill.", RecordType::A, &[]),
+        ("example.node.rumormill.", RecordType::A, &[]),
+        ("node.rumormill.", RecordType::A, &[]),
+        ("shop.service.rumormill.", RecordType::SRV, &["1 1 81 web1.eu.example.node.rumormill."]),
+        ("rumormill.", RecordType::NS, &["rumormill."]),
+    ] {
+        let (code, answers) = until("the node to be ready", || {
+            Some(look_up(&dns, name, kind)).filter(|(code, _)| *code != ResponseCode::ServFail)
+        });
+        assert_eq!(
+            (code, Vec::from_iter(answers.iter().map(String::as_str))),
+            (ResponseCode::NoError, records.to_vec()),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn formerr_for_a_malformed_option_has_an_opt_record() {
+    let dns = free_ports(1);
+    let _node = Fixture::new("dns-formerr", &format!("dns: {dns}"));
+    let mut query = query("rumormill.", RecordType::SOA);
+    query[11] = 1;
+    // An OPT record with a client subnet option that is one byte long.
+    query.extend([0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 5, 0, 8, 0, 1, 9]);
+    let response = exchange(&dns, &query);
+    assert_eq!((response.metadata.response_code, response.edns.is_some()), (ResponseCode::FormErr, true));
+}
+
+#[test]
+fn local_client_receives_a_response_of_the_size_that_it_offers() {
+    let dns = free_ports(1);
+    let services = |at: u8| {
+        format!(
+            "services: [{{name: shop, port: 81, address: {}.{}.{}.n{at}}}]",
+            "a".repeat(60),
+            "b".repeat(60),
+            "c".repeat(60)
+        )
+    };
+    let fixture = Fixture::new("dns-large", &format!("dns: {dns}\n{}", services(0)));
+    let _peers: Vec<_> = (1..7).map(|at| fixture.peer(&format!("dns-large-{at}"), &services(at))).collect();
+    until("all instances", || {
+        (look_up(&dns, "_shop._tcp.service.rumormill.", RecordType::SRV).1.len() == 7).then_some(())
+    });
 }
