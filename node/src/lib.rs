@@ -57,7 +57,7 @@ mod tools;
 
 // Released programs import these modules from the crate root.
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use net::{address, faults, link};
+pub use net::{address, faults, link, resolver};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observability::events;
 #[cfg_attr(not(semver_checks), doc(hidden))]

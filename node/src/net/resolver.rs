@@ -22,20 +22,26 @@ const CACHED_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum number of cached names, which allows several per member. A full cache is cleared.
 const NAMES_MAX: usize = 32_768;
 
-/// The most recent result for each name.
-static KNOWN: LazyLock<Mutex<HashMap<String, Vec<IpAddr>>>> = LazyLock::new(Mutex::default);
+/// The most recent result for each name. Socket addresses keep the scope of a link-local address.
+static KNOWN: LazyLock<Mutex<HashMap<String, Vec<SocketAddr>>>> = LazyLock::new(Mutex::default);
 
 /// Resolves `host` to all of its addresses.
-pub(crate) async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let of = |numbers: Vec<IpAddr>| numbers.into_iter().map(|number| (number, port).into()).collect();
+///
+/// # Errors
+/// Fails if the name does not resolve, or if the lookup times out and there is no earlier result.
+pub async fn look_up(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let of = |mut found: Vec<SocketAddr>| {
+        found.iter_mut().for_each(|address| address.set_port(port));
+        found
+    };
     if let Ok(number) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
-        return Ok(of(vec![number]));
+        return Ok(vec![(number, port).into()]);
     }
     let name = host.to_owned();
     let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     // The lookup is spawned so that it still updates the cache after the caller stops waiting.
     let looking = tokio::spawn(async move {
-        let found: Vec<IpAddr> = lookup_host((name.as_str(), port)).await?.map(|found| found.ip()).collect();
+        let found: Vec<SocketAddr> = lookup_host((name.as_str(), port)).await?.collect();
         let mut known = known();
         if known.len() >= NAMES_MAX {
             known.clear();
