@@ -156,7 +156,7 @@ impl Allowed {
             (Self::Millis { .. }, value) => value.as_u64().map(|ms| ms.saturating_mul(1_000)).into(),
             // Flags and environment variables give the limiter as a JSON string.
             (Self::Field(_), Value::String(text)) => match serde_json::from_str(text) {
-                Ok(value @ Value::Object(_)) => value,
+                Ok(value @ Value::Object(_)) => with_numbers(value),
                 _ => value.clone(),
             },
             _ => value.clone(),
@@ -215,6 +215,16 @@ impl std::fmt::Display for Allowed {
             ),
             Self::Field(_) => f.write_str("see `rumormill run --help`"),
         }
+    }
+}
+
+/// Normalises the numbers in a nested value, which can be spelt like those of top-level keys.
+fn with_numbers(value: Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            fields.into_iter().map(|(name, field)| (name, with_numbers(field))).collect()
+        }
+        value => Allowed::Number { min: 0, max: u64::MAX }.understood(value),
     }
 }
 

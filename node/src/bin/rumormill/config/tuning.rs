@@ -31,7 +31,7 @@ impl TuningArgs {
         }
         if let Some(text) = &self.limiter {
             let allowed = Allowed::Field("limiter".to_owned());
-            let value = text.as_str().into();
+            let value = allowed.read(text);
             allowed.check(&value).map_err(|why| Exit::usage(format!("--limiter {text}: {why}")))?;
             tuning.limiter = serde_json::from_value(allowed.as_field(&value))?;
         }
