@@ -196,6 +196,9 @@ pub(crate) struct WatchArgs {
     /// Record the processed values in this file, and resume from it after a restart
     #[arg(long, value_name = "FILE", requires = "exec", value_parser = parse::path_flag())]
     pub(crate) state: Option<PathBuf>,
+    /// Kill the command if it runs for longer than this, and retry it [default: no limit]
+    #[arg(long, value_name = "MS", requires = "exec", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) command_timeout_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) target: Target,
 }
@@ -224,7 +227,7 @@ Examples:
   rumormill render app.conf.j2 -
   rumormill render nginx.conf.j2 nginx.conf --check 'nginx -t -c {}' --exec nginx -s reload")]
 pub(crate) struct RenderArgs {
-    /// Template file, which is read once at startup
+    /// Template file, which is read at startup and on SIGHUP
     #[arg(value_parser = parse::path_flag())]
     pub(crate) template: PathBuf,
     /// Output file. Use `-` to render once to stdout
@@ -237,6 +240,9 @@ pub(crate) struct RenderArgs {
     /// temporary file with the output is substituted for {}, or appended if there is no {}
     #[arg(long, value_name = "CMD", value_parser = parse::command)]
     pub(crate) check: Option<Box<[String]>>,
+    /// Kill a --check or --exec command that runs for longer than this, which counts as a failure [default: no limit]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) command_timeout_ms: Option<u64>,
     /// Run a command, without a shell, after the file changes. All remaining arguments form the command
     #[arg(long, value_name = "CMD", num_args = 1.., allow_hyphen_values = true)]
     pub(crate) exec: Vec<OsString>,
