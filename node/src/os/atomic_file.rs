@@ -17,23 +17,25 @@ pub struct Draft {
 
 impl Draft {
     /// Writes `text` to `path`, which no other process may be using. The file gets the owner and mode of
-    /// `original`. If there is no original file, it gets `mode`, masked by the umask.
+    /// `original`, and on Linux its extended attributes. If there is no original file, it gets `mode`, masked by the umask.
     ///
     /// # Errors
     /// Fails if the file cannot be written or its owner cannot be set. The temporary file is then removed.
     pub fn write(path: PathBuf, text: &str, original: Option<&Path>, mode: u32) -> io::Result<Self> {
-        let original = match original.map(fs::metadata).transpose() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            original => original?,
-        };
+        let original =
+            match original.map(|path| fs::metadata(path).map(|metadata| (path, metadata))).transpose() {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+                original => original?,
+            };
         // A killed process may have left a stale file.
         let _ = fs::remove_file(&path);
         let mut file = create(&path, if original.is_some() { PRIVATE } else { mode })?;
         let draft = Self { path };
         file.write_all(text.as_bytes())?;
-        if let Some(original) = original {
+        if let Some((path, original)) = original {
             #[cfg(unix)]
             copy_owner(&original, &file)?;
+            copy_attributes(path, &file)?;
             file.set_permissions(original.permissions())?;
         }
         file.sync_all()?;
@@ -50,7 +52,13 @@ impl Draft {
     /// # Errors
     /// Fails if the rename fails. The old file is then unchanged.
     pub fn replace(self, target: &Path) -> io::Result<()> {
-        fs::rename(&self.path, target)?;
+        fs::rename(&self.path, target).map_err(|error| match error.kind() {
+            io::ErrorKind::ResourceBusy => io::Error::new(
+                error.kind(),
+                "the file is a mount point and cannot be replaced atomically; mount its directory instead",
+            ),
+            _ => error,
+        })?;
         // Some systems cannot sync a directory. On those, a power failure may restore the old file.
         let _ = File::open(target.with_file_name(".")).and_then(|folder| folder.sync_all());
         Ok(())
@@ -83,4 +91,40 @@ fn copy_owner(old: &fs::Metadata, new: &File) -> io::Result<()> {
     fchown(new, Some(old.uid()), Some(old.gid())).map_err(|error| {
         io::Error::new(error.kind(), format!("failed to preserve the owner and group: {error}"))
     })
+}
+
+/// Copies the access control list and, where permitted, the other extended attributes. The group bits of a file
+/// with such a list are only a mask, so copying the mode alone would grant them to the group.
+#[cfg(target_os = "linux")]
+fn copy_attributes(old: &Path, new: &File) -> io::Result<()> {
+    use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr, listxattr};
+    const ACL: &[u8] = b"system.posix_acl_access";
+    /// Attributes that are valid only for the old content.
+    const CONTENT_BOUND: [&[u8]; 3] = [b"security.capability", b"security.ima", b"security.evm"];
+    /// The kernel's limit for both a value and the list of names.
+    const BYTES_MAX: usize = 64 * 1024;
+
+    let (mut names, mut value) = (vec![0; BYTES_MAX], vec![0; BYTES_MAX]);
+    // Some file systems have no extended attributes.
+    let Ok(length) = listxattr(old, &mut names[..]) else { return Ok(()) };
+    // The new file may have inherited a list from its directory.
+    let _ = fremovexattr(new, ACL);
+    for name in
+        names[..length].split(|byte| *byte == 0).filter(|it| !it.is_empty() && !CONTENT_BOUND.contains(it))
+    {
+        let copied = getxattr(old, name, &mut value[..])
+            .and_then(|length| fsetxattr(new, name, &value[..length], XattrFlags::empty()));
+        if let (Err(error), ACL) = (copied, name) {
+            return Err(io::Error::new(
+                error.kind(),
+                format!("failed to preserve the access control list: {error}"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn copy_attributes(_old: &Path, _new: &File) -> io::Result<()> {
+    Ok(())
 }
