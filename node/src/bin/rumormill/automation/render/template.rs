@@ -1,14 +1,15 @@
 //! The template language: Jinja, extended with functions that read cluster state. Templates cannot read files
 //! or run programs.
 
+use super::filters;
+use super::missing::{self, Missing};
+use super::number::{self, Long};
 use super::sources::Shared;
 use crate::support::exit::Exit;
 use crate::support::input;
 use minijinja::syntax::SyntaxConfig;
-use minijinja::value::{Kwargs, Serde, ValueKind};
-use minijinja::{
-    AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value, escape_formatter, filters,
-};
+use minijinja::value::{Rest, Serde, from_args};
+use minijinja::{AutoEscape, Environment, Error, State, UndefinedBehavior, Value};
 use rumormill_api::exact::EntryView;
 use rumormill_api::{ClusterView, MemberView};
 use rumormill_core::Address;
@@ -16,11 +17,41 @@ use rumormill_node::cluster::instances;
 use rumormill_node::owners::owners;
 use serde_json::json;
 use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
+use tracing::warn;
 
 pub(super) struct Template {
     environment: Environment<'static>,
     name: String,
+    pass: SharedPass,
+    rounding_warning: Once,
 }
+
+/// How one rendering pass represents the values for which the engine has no suitable type. A template that reads no
+/// such value needs only the first pass.
+#[derive(Default)]
+enum Mode {
+    /// A missing key is undefined, and a long number is rounded to a float.
+    #[default]
+    Native,
+    /// A missing key is a [`Missing`] object.
+    Missing(Arc<OnceLock<String>>),
+    /// A long number is a [`Long`] object that prints like a float. If the output is the same as in the first pass,
+    /// then the template does not calculate with it or compare it, which objects do not support.
+    Rounded,
+    /// A long number is a [`Long`] object that prints every digit.
+    Exact,
+}
+
+#[derive(Default)]
+struct Pass {
+    mode: Mode,
+    has_missing_key: bool,
+    has_long_number: bool,
+}
+
+#[derive(Clone, Default)]
+struct SharedPass(Arc<Mutex<Pass>>);
 
 impl Template {
     pub(super) fn read(path: &Path, data: &Shared) -> anyhow::Result<Self> {
@@ -32,63 +63,105 @@ impl Template {
         environment.set_undefined_behavior(UndefinedBehavior::SemiStrict);
         environment.set_auto_escape_callback(|_| AutoEscape::None);
         environment.set_debug(true);
-        // Print values as JSON instead of Python-style (`True`, `None`).
-        environment.set_formatter(|out, state, value| match value.kind() {
-            ValueKind::Bool
-            | ValueKind::None
-            | ValueKind::Seq
-            | ValueKind::Iterable
-            | ValueKind::Map
-            | ValueKind::Plain
-                if let Ok(json) = serde_json::to_string(value) =>
-            {
-                check_printable(value)?;
-                Ok(out.write_str(&json)?)
-            }
-            _ => escape_formatter(out, state, value),
-        });
-        environment.add_filter("tojson", |value: &Value, indent: Option<Value>, options: Kwargs| {
-            let json = filters::tojson(value, indent, options)?;
-            check_printable(value).map(|()| json)
-        });
-        add_functions(&mut environment, data);
+        filters::install(&mut environment);
+        missing::install(&mut environment);
+        let pass = SharedPass::default();
+        add_functions(&mut environment, data, &pass);
         environment.add_template_owned(name.clone(), source).map_err(template_error)?;
-        Ok(Self { environment, name })
+        Ok(Self { environment, name, pass, rounding_warning: Once::new() })
     }
 
     pub(super) fn render(&self) -> anyhow::Result<String> {
-        self.environment
-            .get_template(&self.name)
-            .and_then(|template| template.render(()))
-            .map_err(template_error)
+        let text = self.render_as(Mode::Native).map_err(template_error)?;
+        let Pass { has_missing_key, has_long_number, .. } = *self.pass.lock();
+        if has_missing_key {
+            self.check_missing_keys(&text)?;
+        }
+        if !has_long_number {
+            return Ok(text);
+        }
+        if self.render_as(Mode::Rounded).is_ok_and(|rounded| rounded == text) {
+            return self.render_as(Mode::Exact).map_err(template_error);
+        }
+        self.rounding_warning.call_once(|| {
+            warn!(
+                target: "rumormill::render",
+                template = self.name,
+                "the template calculates with a number that has more digits than a 64-bit float keeps, so all such \
+                 numbers are rounded; add `| float` where it calculates or compares"
+            );
+        });
+        Ok(text)
+    }
+
+    fn render_as(&self, mode: Mode) -> Result<String, Error> {
+        *self.pass.lock() = Pass { mode, ..Pass::default() };
+        self.environment.get_template(&self.name)?.render(())
+    }
+
+    /// Fails if a missing key has contributed to `text`, the output of the first pass.
+    fn check_missing_keys(&self, text: &str) -> anyhow::Result<()> {
+        let printed = Arc::new(OnceLock::new());
+        match (self.render_as(Mode::Missing(printed.clone())), printed.get()) {
+            (Err(error), _) if missing::is_sliced(&error) => {
+                let line = error.line().unwrap_or_default();
+                Err(quoting_line(
+                    &format!("undefined value: cannot slice a missing key (in {}:{line})", self.name),
+                    &error,
+                ))
+            }
+            (Ok(again), Some(key)) if again == text => Err(Exit::usage(format!(
+                "undefined value: the missing key '{key}' would become text (in {})",
+                self.name
+            ))),
+            // The passes also differ in harmless ways. For example, an object does not select a macro's default.
+            _ => Ok(()),
+        }
     }
 }
 
-/// Rejects values that JSON would misrepresent: an undefined value would become `null`, and a function would
-/// become its Rust name.
-fn check_printable(value: &Value) -> Result<(), Error> {
-    match value.kind() {
-        ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
-        ValueKind::Plain => Err(Error::new(
-            ErrorKind::InvalidOperation,
-            "cannot print a function; add parentheses to call it",
-        )),
-        ValueKind::Seq | ValueKind::Iterable => value.try_iter()?.try_for_each(|item| check_printable(&item)),
-        ValueKind::Map => value.try_iter()?.try_for_each(|key| check_printable(&value.get_item(&key)?)),
-        _ => Ok(()),
+impl SharedPass {
+    fn lock(&self) -> MutexGuard<'_, Pass> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn add_functions(environment: &mut Environment<'_>, shared: &Shared) {
-    let data = shared.clone();
+impl Pass {
+    fn value(&mut self, entry: &EntryView) -> Value {
+        number::parse(&entry.value.0, &mut |long| {
+            self.has_long_number = true;
+            match self.mode {
+                Mode::Native | Mode::Missing(_) => long.float.into(),
+                Mode::Rounded => Value::from_object(Long { text: None, ..long }),
+                Mode::Exact => Value::from_object(long),
+            }
+        })
+    }
+
+    fn missing(&mut self, key: &str) -> Value {
+        self.has_missing_key = true;
+        match &self.mode {
+            Mode::Missing(printed) => {
+                Value::from_object(Missing { key: key.to_owned(), printed: printed.clone() })
+            }
+            _ => Value::UNDEFINED,
+        }
+    }
+}
+
+fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass: &SharedPass) {
+    let (data, pass) = (shared.clone(), shared_pass.clone());
     environment.add_function("key", move |key: &str| {
-        data.lock().keys(key).and_then(|keys| keys.entry(key)).map_or(Value::UNDEFINED, value)
+        match data.lock().keys(key).and_then(|keys| keys.entry(key)) {
+            Some(entry) => pass.lock().value(entry),
+            None => pass.lock().missing(key),
+        }
     });
-    let data = shared.clone();
+    let (data, pass) = (shared.clone(), shared_pass.clone());
     environment.add_function("keys", move |prefix: &str| {
-        let mut data = data.lock();
+        let (mut data, mut pass) = (data.lock(), pass.lock());
         let entries = data.keys(prefix).into_iter().flat_map(|keys| keys.entries(prefix));
-        Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], value(entry))))
+        Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
     });
     let data = shared.clone();
     environment.add_function("service", move |name: &str| cluster(&data, |it| json!(instances(name, it))));
@@ -101,19 +174,15 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared) {
         cluster(&data, |it| it.members.iter().find(|member| member.is_self).map(member).into())
     });
     let data = shared.clone();
-    environment.add_function("owners", move |key: &str, count: Option<usize>| {
-        cluster(&data, |it| json!(owners(key, count.unwrap_or(1), &it.members)))
+    environment.add_function("owners", move |state: &State, arguments: Rest<Value>| {
+        arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
+        let (key, count): (&str, Option<usize>) = from_args(&arguments)?;
+        Ok::<_, Error>(cluster(&data, |it| json!(owners(key, count.unwrap_or(1), &it.members))))
     });
 }
 
 fn cluster(data: &Shared, read: impl FnOnce(&ClusterView) -> serde_json::Value) -> Value {
     data.lock().cluster().map_or(Value::UNDEFINED, |cluster| Serde(read(cluster)).into())
-}
-
-fn value(entry: &EntryView) -> Value {
-    let text = entry.value.0.get();
-    // JSON allows numbers that are out of range for `f64`. Fall back to the source text for those.
-    serde_json::from_str(text).unwrap_or_else(|_| text.into())
 }
 
 /// Returns the member fields that templates can read. These are limited to fields whose changes trigger a
@@ -123,12 +192,16 @@ fn member(member: &MemberView) -> serde_json::Value {
     json!({ "id": member.id, "status": member.status, "host": address.as_ref().map(Address::host), "tags": member.tags })
 }
 
-/// Converts a template error into a usage error that quotes the source line. Variable values are omitted
-/// because they may be secret.
 fn template_error(error: Error) -> anyhow::Error {
+    quoting_line(&error, &error)
+}
+
+/// Returns a usage error with `message` that quotes the source line of `error`. Variable values are omitted because
+/// they may be secret.
+fn quoting_line(message: &impl std::fmt::Display, error: &Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {
-        Some(line) => Exit::usage(format!("{error}: {}", line.trim())),
-        None => Exit::usage(error),
+        Some(line) => Exit::usage(format!("{message}: {}", line.trim())),
+        None => Exit::usage(message),
     }
 }

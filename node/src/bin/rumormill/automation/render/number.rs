@@ -1,0 +1,88 @@
+//! Converts stored JSON to template values without losing digits.
+//!
+//! The template engine has 128-bit integers and 64-bit floats. Any other number becomes a [`Long`], which prints
+//! as it was stored.
+
+use minijinja::Value;
+use minijinja::value::{Object, ObjectRepr};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// Maximum nesting depth of a value, the same as in `serde_json`.
+const DEPTH_MAX: usize = 128;
+
+/// A number with digits that a float would not print.
+#[derive(Debug)]
+pub(super) struct Long {
+    /// The stored text, or `None` to print the number like its nearest float.
+    pub(super) text: Option<String>,
+    pub(super) float: f64,
+}
+
+impl Object for Long {
+    fn repr(self: &Arc<Self>) -> ObjectRepr {
+        ObjectRepr::Plain
+    }
+
+    fn is_true(self: &Arc<Self>) -> bool {
+        self.float != 0.0
+    }
+
+    fn render(self: &Arc<Self>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.text {
+            Some(text) => f.write_str(text),
+            None => write!(f, "{}", Value::from(self.float)),
+        }
+    }
+}
+
+/// Converts `json`, calling `long` for each number that needs a [`Long`]. A value that is nested too deeply, or that
+/// contains invalid Unicode, is returned as its JSON text.
+pub(super) fn parse(json: &RawValue, long: &mut impl FnMut(Long) -> Value) -> Value {
+    convert(json.get(), DEPTH_MAX, long).unwrap_or_else(|| json.get().into())
+}
+
+fn convert(text: &str, depth: usize, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
+    match text.bytes().next()? {
+        b'[' => {
+            let (items, depth): (Vec<&RawValue>, _) =
+                (serde_json::from_str(text).ok()?, depth.checked_sub(1)?);
+            items
+                .into_iter()
+                .map(|item| convert(item.get(), depth, long))
+                .collect::<Option<Vec<_>>>()
+                .map(Value::from)
+        }
+        b'{' => {
+            let (fields, depth): (BTreeMap<String, &RawValue>, _) =
+                (serde_json::from_str(text).ok()?, depth.checked_sub(1)?);
+            let pairs =
+                fields.into_iter().map(|(name, field)| Some((name, convert(field.get(), depth, long)?)));
+            pairs.collect::<Option<Vec<_>>>().map(Value::from_pairs)
+        }
+        b'-' | b'0'..=b'9' => number(text, long),
+        _ => serde_json::from_str(text).ok(),
+    }
+}
+
+fn number(text: &str, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
+    let integer = (text.parse::<i64>().map(Value::from))
+        .or_else(|_| text.parse::<u64>().map(Value::from))
+        .or_else(|_| text.parse::<i128>().map(Value::from))
+        .or_else(|_| text.parse::<u128>().map(Value::from));
+    if let Ok(integer) = integer {
+        return Some(integer);
+    }
+    let float: f64 = text.parse().ok()?;
+    let value = Value::from(float);
+    let is_exact = text.contains(['.', 'e', 'E']) && digits(&value.to_string()).starts_with(&digits(text));
+    Some(if is_exact { value } else { long(Long { text: Some(text.to_owned()), float }) })
+}
+
+/// Returns the digits of a number without its exponent and its leading zeros.
+fn digits(number: &str) -> String {
+    let mantissa = number.chars().take_while(|c| !c.eq_ignore_ascii_case(&'e'));
+    mantissa.filter(char::is_ascii_digit).skip_while(|digit| *digit == '0').collect()
+}

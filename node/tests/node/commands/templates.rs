@@ -1,0 +1,118 @@
+use super::fixture::Fixture;
+
+#[track_caller]
+fn render(fixture: &Fixture, template: &str) -> String {
+    fixture.write("t", template);
+    fixture.run("rumormill render t - 2>log")
+}
+
+#[test]
+fn missing_key_fails_wherever_it_would_become_text() {
+    let fixture = Fixture::new("template-missing", "");
+    let filters = "indent(4) join(',') string safe e lower upper title capitalize trim replace('a','b') pprint \
+                   urlencode shellquote tojson split lines";
+    let filtered = filters
+        .split_whitespace()
+        .flat_map(|filter| [format!("key('no') | {filter}"), format!("[{{'a': key('no')}}] | {filter}")]);
+    let others = [
+        "'%s' | format(key('no'))",
+        "'%(a)s' | format(a=key('no'))",
+        "['a', 'b'] | join(key('no'))",
+        "'a\nb' | indent(key('no'))",
+        "1.25 | round(key('no'))",
+        "[key('no')] | map('indent') | list",
+        "members() | join(',', attribute='typo')",
+        "members() | join(',', 'typo')",
+        "members() | map(attribute='typo') | join",
+        "{key('no'): 1}",
+        "key('no')[:8]",
+        "'a' ~ key('no')",
+        "'a' ~ [key('no')]",
+        "key('no') | chain([1]) | list",
+        "key('no') | zip([1]) | list",
+        "owners('job', key('no'))",
+    ];
+    let accepted: Vec<String> = filtered
+        .chain(others.map(str::to_owned))
+        .filter(|expression| {
+            fixture.write("t", &format!("{{{{ {expression} }}}}"));
+            let printed = fixture.run("rumormill render t - 2>&1 || echo \"status $?\"");
+            !(printed.contains("undefined") && printed.ends_with("status 2\n"))
+        })
+        .collect();
+    assert_eq!(accepted, [""; 0]);
+}
+
+#[test]
+fn missing_key_can_be_tested_and_replaced() {
+    let fixture = Fixture::new("template-default", "");
+    for (template, text) in [
+        ("{{ key('no') | default('a\nb') | indent(2) }}", "a\n  b"),
+        ("{{ (key('no') | d('abc'))[:2] }} {{ (key('no') or 'abc')[:1] }}", "ab a"),
+        ("{{ key('no') is defined }} {{ key('no') is undefined }}", "false true"),
+        ("{% if key('no') %}{{ key('no')[:1] }}{% else %}unset{% endif %}", "unset"),
+        ("{% set it = key('no') %}{{ it[:1] if it is defined else 'undefined' }}", "undefined"),
+        ("{{ [key('no'), 'a'] | select | join }} {{ [key('no')] | map('default', 'b') | join }}", "a b"),
+        ("{{ ['a' if false, 'b'] | join(',') }}{{ ('a' if false) | indent }}", ",b"),
+        ("{% macro m(it='a') %}{{ '-' ~ it }}{% endmacro %}{{ m(key('no')) }}", "-a"),
+        ("{{ members() | join(',', attribute='status') }} {{ owners('job') | length }}", "alive 1"),
+    ] {
+        assert_eq!(render(&fixture, template), text, "{template}");
+    }
+}
+
+#[test]
+fn numbers_keep_every_digit() {
+    let fixture = Fixture::new("template-numbers", "");
+    let huge = "9".repeat(50);
+    for number in [
+        "18446744073709551616",
+        "-9223372036854775809",
+        &huge,
+        "3.14159265358979323846",
+        "0.10000000000000001",
+        "1e999",
+    ] {
+        fixture.run(&format!(
+            "rumormill set n {number} --value-json; rumormill set m '{{\"a\":[{number}]}}' --value-json"
+        ));
+        let template = "{{ key('n') }} {{ key('n') | tojson }} {{ '' ~ key('n') }} {{ key('m').a | join }} \
+                        {{ key('m') }} {{ key('m') | tojson }}";
+        assert_eq!(render(&fixture, template), r#"N N N N {"a":[N]} {"a": [N]}"#.replace('N', number));
+    }
+}
+
+#[test]
+fn calculation_that_rounds_a_number_is_explicit_or_causes_a_warning() {
+    let fixture = Fixture::new("template-arithmetic", "");
+    fixture.run("rumormill set pi 3.14159265358979323846 --value-json; rumormill set half 0.5 --value-json");
+    fixture.run("rumormill set big 18446744073709551616 --value-json");
+    for (template, text, has_warning) in [
+        ("{{ key('big') + 1 }} {{ key('half') * 3 }}", "18446744073709551617 1.5", false),
+        (
+            "{{ key('pi') | float > 4 }} {{ key('pi') | round(2) }} {{ key('pi') }}",
+            "false 3.14 3.14159265358979323846",
+            false,
+        ),
+        ("{{ key('pi') > 4 }} {{ key('pi') > 3 }}", "false true", true),
+        ("{{ key('pi') * 2 }}", "6.283185307179586", true),
+    ] {
+        assert_eq!(render(&fixture, template), text);
+        assert_eq!(fixture.read("log").contains("| float"), has_warning, "{template}");
+    }
+}
+
+#[test]
+fn filters_quote_for_shells_urls_and_html() {
+    let fixture = Fixture::new("template-quoting", "");
+    for value in ["", "pg://db/shop?ssl=on&pool=5", "$HOME `id` \\ \"a\"\n*", "it's $HOME `id` \\ \"a\"\n*"] {
+        fixture.write("value", value);
+        fixture.run("rumormill set v - <value");
+        fixture.write("env", &render(&fixture, "V={{ key('v') | shellquote }}\n"));
+        assert_eq!(fixture.run(". ./env; printf %s \"$V\""), value);
+    }
+    assert_eq!(render(&fixture, "{{ [true] | shellquote }} {{ 1 | shellquote }}"), "'[true]' '1'");
+    assert_eq!(render(&fixture, "{{ 'a&b c' | urlencode }} {{ 'a&b' | tojson }}"), r#"a%26b%20c "a\u0026b""#);
+    fixture.write("t", r"{{ '\u0000' | shellquote }}");
+    fixture.fails("rumormill render t -", 2, "NUL");
+}
