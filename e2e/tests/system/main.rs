@@ -60,6 +60,8 @@ fn main() -> ExitCode {
         MOUNTS: full_disk::failed_first_start_on_a_full_disk_leaves_no_damaged_file,
         MOUNTS: full_disk::sigterm_exits_with_1_only_if_changes_remain_unsaved,
         NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,
+        NETWORK: names::dns_reply_comes_from_the_queried_address,
+        MOUNTS: processes::error_for_a_mounted_output_file_names_a_remedy_that_works,
         PIDS: processes::node_as_pid_1_reaps_orphans_and_handles_signals,
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,
         NGINX: recipes::nginx_recipe_tracks_healthy_instances,

@@ -1,5 +1,6 @@
-//! Nodes that run as PID 1 or as another user.
+//! Processes that run as PID 1, as another user, or with mounted files.
 
+use crate::fixture::Fixture;
 use crate::{Process, data_directory, home, program, signal, until};
 use rustix::process::Signal;
 use std::fs::{self, Permissions};
@@ -72,4 +73,17 @@ pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     assert_eq!(replace(other, "2"), Some(1));
     assert_eq!(replace(0, "3"), Some(2));
     fs::remove_dir_all(directory).expect("remove the directory");
+}
+
+pub(crate) fn error_for_a_mounted_output_file_names_a_remedy_that_works() {
+    let fixture = Fixture::new("mounted-output", "");
+    fixture.run("echo old >outside; touch hosts; echo new >t");
+    let mounted =
+        |command| format!("unshare --map-root-user --mount sh -ec 'mount --bind outside hosts; {command}'");
+    for part in ["is a mount point", "--exec cp"] {
+        fixture.fails(&mounted("rumormill render t hosts --once"), 1, part);
+    }
+    assert_eq!(fixture.read("outside"), "old\n");
+    fixture.run(&mounted("rumormill render t copy --once --exec cp copy hosts"));
+    assert_eq!(fixture.read("outside"), "new\n");
 }

@@ -13,20 +13,25 @@ mod demo;
 mod server;
 mod sim;
 
-use args::{Args, Bench, BenchArgs, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs, Sim, SimArgs};
+use args::{
+    Args, Bench, BenchArgs, ClientCommand, Command, LogArgs, LogFormat, MaelstromArgs, RunArgs, Sim, SimArgs,
+};
 use clap::{CommandFactory, FromArgMatches};
 use rumormill_core::Tuning;
-use rumormill_node::{maelstrom, rlimit};
+use rumormill_node::maelstrom;
 use std::io::{BufReader, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
-use support::{exit, logs, output, signals, threads};
+use support::{exit, file_limit, logs, output, signals, threads};
 
 /// mimalloc returns unused memory to the operating system in cases where the system allocator retains it.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    if let Some(code) = file_limit::exec_if_requested() {
+        return code;
+    }
     #[cfg(target_os = "linux")]
     if let Some(code) = support::init::supervise() {
         return code;
@@ -65,7 +70,19 @@ fn format_error(error: &anyhow::Error) -> String {
 
 fn run(args: Args) -> anyhow::Result<()> {
     let uses_all_cores = matches!(args.command, Command::Demo(_) | Command::Sim(_) | Command::Bench(_));
-    threads::check(if uses_all_cores { threads::cores() } else { 0 })?;
+    let prints_until_stopped = match &args.command {
+        Command::ClientCommand(ClientCommand::Watch(watch)) => watch.exec.is_empty(),
+        Command::ClientCommand(ClientCommand::Owners(owners)) => owners.watch,
+        _ => false,
+    };
+    threads::check(if uses_all_cores { threads::cores() } else { prints_until_stopped.into() })?;
+    if prints_until_stopped {
+        signals::exit_on_termination()?;
+    }
+    // Each connection uses a file descriptor, and a demo can run hundreds of nodes in one process.
+    if matches!(args.command, Command::Run(_) | Command::Demo(_) | Command::Bench(_)) {
+        file_limit::raise();
+    }
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
     }
@@ -129,8 +146,6 @@ enum Threads {
 }
 
 fn block_on(threads: Threads, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    // Each connection uses a file descriptor, and a demo can run hundreds of nodes in one process.
-    rlimit::raise_limit();
     let mut builder = match threads {
         Threads::One => tokio::runtime::Builder::new_current_thread(),
         Threads::Many => tokio::runtime::Builder::new_multi_thread(),

@@ -150,3 +150,27 @@ fn http_request_with(url: &str, method: &str, path: &str, headers: &str, body: &
     let (_, body) = answer.split_once("\r\n\r\n").expect("an HTTP response");
     serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"))
 }
+
+#[test]
+fn nested_settings_accept_the_spellings_of_top_level_ones() {
+    let fixture = super::fixture::Fixture::new(
+        "nested-spellings",
+        r#"limiter: {Bucket: {capacity: "900", refill_per_s: 800.0, reserve: " 1 "}}
+services:
+  - {name: a, port: "8080", check: {command: "true", interval_ms: "100", timeout_ms: 9000.0, failures: "'2'"}}
+  - {name: b, port: 81.0}
+"#,
+    );
+    for (name, port) in [("a", 8080), ("b", 81)] {
+        assert_eq!(super::services::becomes(&fixture, name, "up", "")["port"], port);
+    }
+    let bucket = serde_json::json!({ "capacity": 900, "refill_per_s": 800, "reserve": 1 });
+    assert_eq!(fixture.node.request(&["status"])["tuning"]["limiter"]["bucket"], bucket);
+    fixture.run(r#"rumormill maelstrom --limiter Unlimited </dev/null"#);
+    fixture.write("bad.yaml", "services: [{name: a, port: '80a'}]");
+    fixture.fails(
+        "rumormill run --config bad.yaml --print-config",
+        2,
+        "[0].port: it must be a whole number from 1 to 65535",
+    );
+}

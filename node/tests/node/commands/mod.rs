@@ -31,6 +31,12 @@ mod usage;
 mod exec;
 /// Rendering templates.
 mod render;
+/// Missing keys, numbers and quoting in templates.
+mod templates;
+/// Signals, time limits and resource limits of long-running commands and their child processes.
+mod children;
+/// HTTP and HTTPS health checks against mock servers.
+mod probes;
 /// Services and health checks.
 mod services;
 /// The DNS server, over UDP and TCP.

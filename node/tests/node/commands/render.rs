@@ -1,4 +1,5 @@
 use super::fixture::Fixture;
+use rustix::process::Signal;
 use std::fs;
 use std::io::read_to_string;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -80,6 +81,7 @@ fn missing_values_and_functions_are_not_printed() {
         ("key('no') | tojson", "undefined"),
         ("{'a': [key('no')]} | tojson", "undefined"),
         ("[key('no')]", "undefined"),
+        ("[true, key('no'), none] | join(',')", "undefined"),
         ("services", "parentheses"),
     ] {
         fixture.write("t", &format!("{{{{ {mistake} }}}}"));
@@ -88,7 +90,7 @@ fn missing_values_and_functions_are_not_printed() {
     for (template, text) in [
         ("{{ [none] | tojson(indent=1) }}{{ 1 if false }}", "[\n null\n]"),
         ("{{ [true, none] | reverse }}", "[null,true]"),
-        ("{{ 'x' ~ true }} {{ [true, key('no'), none] | join(',') }}", "xTrue True,,None"),
+        ("{{ 'x' ~ true }} {{ [true, none] | join(',') }}", "xTrue True,None"),
         ("{{ 'x' ~ true | tojson }} {{ [true, none] | map('tojson') | join(',') }}", "xtrue true,null"),
     ] {
         fixture.write("t", template);
@@ -134,4 +136,83 @@ fn outage_is_logged_once_and_recovery_is_logged() {
     assert_eq!(fixture.read("log").matches("refused").count(), 1, "{warning}");
     fixture.wait_for_text("log", "reconnected to the node");
     fixture.wait_for_text("watch-log", "reconnected to the node");
+}
+
+#[test]
+fn sighup_reloads_the_template_unless_it_is_invalid() {
+    let fixture = Fixture::new("render-reload", "");
+    fixture.write("t", "v={{ key('v') }}");
+    fixture.run("rumormill set v 1");
+    let render = fixture.spawn("exec rumormill render t file");
+    fixture.holds("file", "v=1");
+    let reload = |template| {
+        fixture.write("t", template);
+        super::signal(Signal::HUP, render.0.0.id());
+    };
+    reload("value={{ key('v') }}");
+    fixture.holds("file", "value=1");
+    reload("{% if %}");
+    fixture.wait_for_text("log", "keeping the previous template");
+    fixture.run("rumormill set v 2");
+    fixture.holds("file", "value=2");
+    render.stop();
+}
+
+/// The check blocks while the file `hold` exists, so the restarted node is ready before its first result.
+#[test]
+fn graceful_restart_of_the_node_does_not_change_the_file() {
+    let other = Fixture::new("render-restart-1", "services: [{name: shop, port: 81}]");
+    let check = "{command: [sh, -c, 'while [ -e hold ]; do sleep 0.02; done'], timeout_ms: 60000}";
+    let mut fixture = other.peer(
+        "render-restart-2",
+        &format!("drain_ms: 0\nservices: [{{name: shop, port: 82, check: {check}}}]"),
+    );
+    let template = "{{ service('shop') | map(attribute='port') | list }} {{ service('mark') | length }}\n";
+    fixture.write("t", template);
+    super::until("both instances", || (fixture.run("rumormill render t -") == "[81,82] 0\n").then_some(()));
+    let _render = fixture.spawn("exec rumormill render t file --exec cat file");
+    fixture.holds("out", "[81,82] 0\n");
+    fixture.run("touch hold");
+    super::terminate(&fixture.node.running.0);
+    fixture.node.running.0.wait().expect("wait for the node");
+    fixture.restart_node();
+    other.run("rumormill service add mark");
+    fixture.wait_for_text("out", " 1\n");
+    assert_eq!(fixture.read("out"), "[81,82] 0\n[81,82] 1\n");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn redirected_standard_streams_are_not_replaced() {
+    let fixture = Fixture::new("render-streams", "");
+    fixture.write("t", "text\n");
+    for out in ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"] {
+        fixture.run(&format!("(echo before; rumormill render t {out} --once; echo after) >file"));
+        assert_eq!(fixture.read("file"), "before\ntext\nafter\n", "{out}");
+    }
+    fixture.fails("rumormill render t /dev/fd/3 --once 3>>file", 1, "an open file descriptor");
+    assert_eq!(fixture.read("file"), "before\ntext\nafter\n");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn access_control_list_is_preserved_and_hard_links_cause_a_warning() {
+    use rustix::fs::{XattrFlags, getxattr, setxattr};
+    const ACL: &str = "system.posix_acl_access";
+    let fixture = Fixture::new("render-acl", "");
+    fixture.run("echo old >file; ln file link");
+    // The owner may read and write, and one named user may read. The group and others have no access.
+    let user = rustix::process::geteuid().as_raw();
+    let entries = [(1, 6, u32::MAX), (2, 4, user), (4, 0, u32::MAX), (16, 4, u32::MAX), (32, 0, u32::MAX)];
+    let mut acl = vec![2, 0, 0, 0];
+    for (tag, permissions, id) in entries {
+        acl.extend([[tag, 0, permissions, 0], id.to_le_bytes()].concat());
+    }
+    let file = fixture.folder.join("file");
+    setxattr(&file, ACL, &acl, XattrFlags::empty()).expect("the file system supports ACLs");
+    let log = fixture.run("echo new | rumormill render - file --once 2>&1");
+    let mut kept = [0; 64];
+    let length = getxattr(&file, ACL, &mut kept[..]).expect("the new file has an ACL");
+    assert_eq!((&kept[..length], fixture.read("file").as_str()), (&acl[..], "new\n"));
+    assert!(log.contains("hard links"), "{log}");
 }

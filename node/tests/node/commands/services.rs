@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 /// Waits until the service's only instance has the given health and its reason contains `reason`. Returns its
 /// record.
-fn becomes(fixture: &Fixture, name: &str, health: &str, reason: &str) -> Value {
+pub(super) fn becomes(fixture: &Fixture, name: &str, health: &str, reason: &str) -> Value {
     until(&format!("{name} to be {health}: {reason}"), || {
-        let record = fixture.node.request(&["service", "list", name])["services"][0].take();
+        let record = fixture.node.request(&["service", "list", name])["services"].get(0)?.clone();
         (record["health"] == health && record["reason"].as_str()?.contains(reason)).then_some(record)
     })
 }
@@ -48,15 +48,7 @@ fn command_check_honours_failure_threshold_and_timeout() {
     fixture.wait_for_text("runs", &"\n".repeat(9));
     assert_eq!(becomes(&fixture, "job", "down", ""), record, "the same result is not published again");
     becomes(&fixture, "slow", "down", "no result within 200 ms");
-    fixture.wait_for_text("pids", "\n");
-    // A minimal Linux system has no `ps`, and other systems have no `/proc`.
-    let state = match cfg!(target_os = "linux") {
-        true => "process=/proc/$(head -n 1 pids); cut -d' ' -f3 $process/stat || [ ! -e $process ]",
-        false => "ps -o stat= -p $(head -n 1 pids) || [ $? = 1 ]",
-    };
-    until("the command's child to exit", || {
-        matches!(fixture.run(state).trim().chars().next(), None | Some('Z')).then_some(())
-    });
+    super::children::wait_for_exit(&fixture);
 }
 
 #[test]

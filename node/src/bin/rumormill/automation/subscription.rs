@@ -5,7 +5,9 @@
 
 use crate::args::Target;
 use crate::commands::connect::{client, explain};
+use crate::config::services::NOT_CHECKED;
 use rumormill_api::exact::{EntryView, WatchEvent};
+use rumormill_api::{ClusterView, ServiceView};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
 use serde::de::DeserializeOwned;
@@ -81,6 +83,29 @@ pub(crate) async fn values<T: DeserializeOwned>(
     mut tell: impl FnMut(T),
 ) -> anyhow::Error {
     events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut tell)).await
+}
+
+/// Watches the members and services and passes each view to `emit`. Returns only on an error that retrying cannot
+/// fix.
+///
+/// A restart of the node is hidden. Views in which it is leaving are skipped, and afterwards its services keep their
+/// previous health until their first check has a result.
+pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(ClusterView)) -> anyhow::Error {
+    let mut local: Vec<ServiceView> = Vec::new();
+    let on_view = |mut view: ClusterView| {
+        let Some(node) = view.members.iter().find(|it| it.is_self && it.status.is_active()) else { return };
+        let previous = std::mem::take(&mut local);
+        for service in view.services.iter_mut().filter(|service| service.node == node.id) {
+            if service.reason == NOT_CHECKED
+                && let Some(old) = previous.iter().find(|old| old.name == service.name)
+            {
+                (service.health, service.reason) = (old.health, old.reason.clone());
+            }
+            local.push(service.clone());
+        }
+        emit(view);
+    };
+    values("cluster", target, on_view).await
 }
 
 async fn events<T: DeserializeOwned>(

@@ -3,14 +3,17 @@
 //! A [`Probe`] is constructed only here, so no network input can make a node run a program or probe an
 //! address.
 
+use super::keys::Allowed;
 use crate::args::parse;
+use crate::support::https::{self, Tls};
 use anyhow::anyhow;
 use hyper::Uri;
 use rumormill_core::Service;
 use rumormill_core::membership::metadata::read_tag;
-use serde::Deserialize;
+use rustls::pki_types::ServerName;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use std::num::{NonZeroU16, NonZeroU32};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -23,6 +26,9 @@ const TIMEOUT_MS: u64 = 5_000;
 /// Range of the interval and the timeout. The minimum catches values that were meant as seconds; the maximum
 /// is one day.
 const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
+
+/// The health reason of a service until its check has a result.
+pub(crate) const NOT_CHECKED: &str = "not checked yet";
 
 /// A configured service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +48,7 @@ pub(crate) struct Check {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Probe {
-    Http { address: String, url: Uri },
+    Http { address: String, url: Uri, tls: Option<Tls> },
     Tcp(String),
     Command(Box<[String]>),
 }
@@ -52,7 +58,7 @@ pub(crate) enum Probe {
 struct ServiceFields {
     name: String,
     address: Option<String>,
-    port: Option<NonZeroU16>,
+    port: Option<Whole<1, { u16::MAX as u64 }>>,
     #[serde(default)]
     tags: Vec<String>,
     check: Option<CheckFields>,
@@ -64,9 +70,23 @@ struct CheckFields {
     http: Option<String>,
     tcp: Option<String>,
     command: Option<CommandLine>,
-    interval_ms: Option<u64>,
-    timeout_ms: Option<u64>,
-    failures: Option<NonZeroU32>,
+    ca: Option<String>,
+    server_name: Option<String>,
+    interval_ms: Option<Whole<0, { u64::MAX }>>,
+    timeout_ms: Option<Whole<0, { u64::MAX }>>,
+    failures: Option<Whole<1, { u32::MAX as u64 }>>,
+}
+
+/// A whole number in any spelling that a top-level setting accepts.
+struct Whole<const MIN: u64, const MAX: u64>(u64);
+
+impl<'de, const MIN: u64, const MAX: u64> Deserialize<'de> for Whole<MIN, MAX> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let allowed = Allowed::Number { min: MIN, max: MAX };
+        let value = allowed.understood(Value::deserialize(deserializer)?);
+        allowed.check(&value).map_err(D::Error::custom)?;
+        u64::deserialize(value).map(Self).map_err(D::Error::custom)
+    }
 }
 
 #[derive(Deserialize)]
@@ -96,43 +116,76 @@ fn declared(fields: ServiceFields) -> anyhow::Result<Declared> {
     let name = parse::service_name(&fields.name).map_err(anyhow::Error::msg)?;
     let address =
         fields.address.as_deref().map(parse::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
-    let service = Service { address, port: fields.port.map(NonZeroU16::get), tags, ..Service::new(&name) };
+    let service =
+        Service { address, port: fields.port.map(|port| port.0 as u16), tags, ..Service::new(&name) };
     service.check()?;
     Ok(Declared { service, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
 }
 
 fn check(fields: CheckFields) -> Result<Check, String> {
     let probe = match (fields.http, fields.tcp, fields.command) {
-        (Some(url), None, None) => http(&url).ok_or(
-            "'http' must be a URL like http://127.0.0.1:8080/health; for HTTPS or a password, run curl as a 'command'",
-        )?,
+        (Some(url), None, None) => http(&url, fields.ca.as_deref(), fields.server_name.as_deref())?,
         (None, Some(address), None) => {
             parse::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
             Probe::Tcp(address)
         }
-        (None, None, Some(CommandLine::Line(line))) => Probe::Command(parse::command(&line).map_err(|why| format!("'command': {why}"))?),
-        (None, None, Some(CommandLine::List(words))) if !words.is_empty() => Probe::Command(parse::with_home(&words)?),
+        (None, None, Some(CommandLine::Line(line))) => {
+            Probe::Command(parse::command(&line).map_err(|why| format!("'command': {why}"))?)
+        }
+        (None, None, Some(CommandLine::List(words))) if !words.is_empty() => {
+            Probe::Command(parse::with_home(&words)?)
+        }
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
+    if (fields.ca.is_some() || fields.server_name.is_some())
+        && !matches!(probe, Probe::Http { tls: Some(_), .. })
+    {
+        return Err("'ca' and 'server_name' require an https:// URL in 'http'".to_owned());
+    }
     let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {
         true => Ok(Duration::from_millis(ms)),
         false => Err(format!("'{name}' must be {} to {} milliseconds", TIMES_MS.start(), TIMES_MS.end())),
     };
     Ok(Check {
         probe,
-        interval: time("interval_ms", fields.interval_ms.unwrap_or(INTERVAL_MS))?,
-        timeout: time("timeout_ms", fields.timeout_ms.unwrap_or(TIMEOUT_MS))?,
-        failures: fields.failures.map_or(1, NonZeroU32::get),
+        interval: time("interval_ms", fields.interval_ms.map_or(INTERVAL_MS, |ms| ms.0))?,
+        timeout: time("timeout_ms", fields.timeout_ms.map_or(TIMEOUT_MS, |ms| ms.0))?,
+        failures: fields.failures.map_or(1, |count| count.0 as u32),
     })
 }
 
-fn http(url: &str) -> Option<Probe> {
+fn http(url: &str, ca: Option<&str>, server_name: Option<&str>) -> Result<Probe, String> {
+    let (url, address) = http_url(url).ok_or(
+        "'http' must be a URL like http://127.0.0.1:8080/health; for a password, run curl as a 'command'",
+    )?;
+    if url.scheme_str() == Some("http") {
+        return Ok(Probe::Http { address, url, tls: None });
+    }
+    let name = server_name.or(url.host()).unwrap_or_default().trim_matches(['[', ']']);
+    let server_name = ServerName::try_from(name.to_owned()).map_err(|_| {
+        format!(
+            "'{name}' cannot be a name in a certificate; set 'server_name' to a host name or an IP address"
+        )
+    })?;
+    let read = |path: &str| {
+        let path = parse::path(path.as_ref())?;
+        https::read_ca(&path).map_err(|why| format!("{}: {why}", path.display()))
+    };
+    let ca = ca.map(read).transpose().map_err(|why| format!("'ca': {why}"))?;
+    Ok(Probe::Http { address, url, tls: Some(Tls { server_name, ca }) })
+}
+
+/// Parses an HTTP or HTTPS URL, and returns it with its host and port.
+fn http_url(url: &str) -> Option<(Uri, String)> {
     let url: Uri = url.parse().ok()?;
+    let port = match url.scheme_str()? {
+        "http" => 80,
+        "https" => 443,
+        _ => return None,
+    };
     let authority = url.authority()?.as_str();
-    let address = if url.host()? == authority { format!("{authority}:80") } else { authority.to_owned() };
-    let is_valid =
-        url.scheme_str() == Some("http") && !address.contains('@') && parse::host_and_port(&address).is_ok();
-    is_valid.then_some(Probe::Http { address, url })
+    let address = if url.host()? == authority { format!("{authority}:{port}") } else { authority.to_owned() };
+    (!address.contains('@') && parse::host_and_port(&address).is_ok()).then_some((url, address))
 }
 
 #[cfg(test)]
@@ -149,7 +202,11 @@ mod tests {
             (json!({ "command": "a | b" }), "without a shell"),
             (json!({ "command": ["sleep", 1] }), "[0].check.command: it must be a string"),
             (json!({ "tcp": "8080" }), "an address and a port"),
-            (json!({ "http": "https://a/" }), "curl"),
+            (json!({ "http": "https://user:password@a/" }), "curl"),
+            (json!({ "http": "http://a/", "ca": "ca.pem" }), "require an https:// URL"),
+            (json!({ "http": "https://a/", "ca": "none.pem" }), "'ca': none.pem: cannot be read"),
+            (json!({ "http": "https://a/", "ca": "Cargo.toml" }), "contains no valid certificate"),
+            (json!({ "http": "https://a/", "server_name": "a b" }), "set 'server_name'"),
             (json!({ "http": "http://a:99999/" }), "must be a URL"),
             (json!({ "tcp": "a:1", "interval_ms": 10 }), "'interval_ms' must be 100 to"),
             (json!({ "tcp": "a:1", "interval": 10 }), "unknown field `interval`"),

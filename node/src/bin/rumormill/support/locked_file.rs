@@ -22,11 +22,17 @@ impl LockedFile {
     /// Locks the file at `given`, which does not have to exist. A symbolic link is resolved to its target.
     pub(crate) fn take(given: &Path) -> anyhow::Result<Self> {
         let mut path = std::path::absolute(given)?;
+        let shown = given.display();
         for _ in 0..LINKS_MAX {
             let Ok(target) = fs::read_link(&path) else { break };
+            // Replacing the target of a link such as `/dev/fd/3` would discard what is written to the descriptor.
+            let is_in_proc = path.with_file_name(".").canonicalize().is_ok_and(|it| it.starts_with("/proc"));
+            ensure!(
+                !is_in_proc,
+                "{shown} refers to an open file descriptor; pass the path of the file itself"
+            );
             path = path.with_file_name(target);
         }
-        let shown = given.display();
         ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{shown} is not a regular file");
         let lock = try_lock(&helper(&path, "lock"));
         let Some(lock) =

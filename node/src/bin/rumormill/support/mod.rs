@@ -3,11 +3,14 @@
 #[macro_use]
 pub(crate) mod output;
 pub(crate) mod exit;
+pub(crate) mod https;
 pub(crate) mod input;
 pub(crate) mod key_file;
 pub(crate) mod logs;
 pub(crate) mod signals;
 pub(crate) mod locked_file;
+pub(crate) mod file_limit;
+pub(crate) mod process;
 pub(crate) mod runner;
 pub(crate) mod threads;
 #[cfg(target_os = "linux")]

@@ -1,18 +1,15 @@
-//! Runs user commands for `watch` and `render`, without a shell, one at a time and to completion.
+//! Runs the commands of `watch` and `render` one at a time and to completion.
 //!
 //! The runner also handles termination signals, so that a graceful shutdown cannot happen between running a
 //! command and recording its result.
 
 use super::locked_file::{LockedFile, try_lock};
-use super::signals::Terminations;
-use anyhow::{Context, bail, ensure};
-use std::ffi::OsStr;
+use super::process::{End, Program, Role};
+use super::signals::Stops;
+use anyhow::{Context, bail};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
 
@@ -27,8 +24,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct Runner {
-    ends: Terminations,
+    stops: Stops,
     is_stopping: bool,
+    has_killed: bool,
+    time_limit: Option<Duration>,
     /// A file that is locked while a command runs. The command inherits the lock, so the lock is held even if
     /// this process is killed.
     lock: Option<PathBuf>,
@@ -36,10 +35,12 @@ pub(crate) struct Runner {
 
 impl Runner {
     /// Creates a runner. Commands for the same `file` never run concurrently, even across restarts.
-    pub(crate) fn new(file: Option<&LockedFile>) -> anyhow::Result<Self> {
+    pub(crate) fn new(file: Option<&LockedFile>, timeout_ms: Option<u64>) -> anyhow::Result<Self> {
         Ok(Self {
-            ends: Terminations::new()?,
+            stops: Stops::new()?,
             is_stopping: false,
+            has_killed: false,
+            time_limit: timeout_ms.map(Duration::from_millis),
             lock: file.map(|file| file.helper("running")),
         })
     }
@@ -49,65 +50,65 @@ impl Runner {
         if !self.is_stopping {
             tokio::select! {
                 biased;
-                _ = self.ends.next() => self.is_stopping = true,
+                () = self.stops.next() => self.is_stopping = true,
                 done = work => return Some(done),
             }
         }
         None
     }
 
-    /// Runs `command` with `input` on its stdin. Returns an error unless it exits with status 0.
-    pub(crate) async fn run(&mut self, command: Command, input: &str) -> anyhow::Result<()> {
-        let Some(path) = self.lock.clone() else { return self.run_to_end(command, input).await };
-        let _lock = self.unless_stopped(lock(&path)).await.context("interrupted by a signal")??;
-        #[cfg(unix)]
-        rustix::io::fcntl_setfd(&_lock, rustix::io::FdFlags::empty())?;
-        let outcome = self.run_to_end(command, input).await;
-        // A daemon started by the command would hold the inherited lock indefinitely. Remove the file so that
-        // the next command locks a new one.
-        let _ = fs::remove_file(path);
-        outcome
+    /// Returns `true` if a termination signal has been received, so that no further command will run.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping
     }
 
-    async fn run_to_end(&mut self, mut command: Command, input: &str) -> anyhow::Result<()> {
-        let program = command.as_std().get_program().display().to_string();
-        let child = command.stdin(Stdio::piped()).kill_on_drop(true).spawn();
-        let hint =
-            if program.contains(' ') { " (no shell is used; pass each argument separately)" } else { "" };
-        let mut child = child.with_context(|| format!("failed to start '{program}'{hint}"))?;
-        let mut stdin = child.stdin.take().expect("stdin is piped");
-        let feed = async move {
-            // The command is not required to read its input.
-            let _ = stdin.write_all(input.as_bytes()).await;
-            drop(stdin);
-            std::future::pending().await
+    /// Returns the result of a process that stops after `failure`. Only a forced stop is an error.
+    pub(crate) fn stop_after(&self, failure: anyhow::Error) -> anyhow::Result<()> {
+        if self.has_killed {
+            return Err(failure);
+        }
+        warn!(target: "rumormill::runner", "{failure:#}; stopping without a retry");
+        Ok(())
+    }
+
+    /// Runs `program` with `input` on its stdin. Returns an error unless it exits with status 0.
+    pub(crate) async fn run(&mut self, program: Program, input: &str) -> anyhow::Result<()> {
+        let _lock = self.lock().await?;
+        let name = program.name.clone();
+        let forced_stop = async {
+            self.stops.next().await;
+            if !std::mem::replace(&mut self.is_stopping, true) {
+                warn!(target: "rumormill::runner", "waiting for '{name}' to exit before stopping; send a second signal to kill it");
+                self.stops.next().await;
+            }
         };
-        tokio::pin!(feed);
-        loop {
-            tokio::select! {
-                () = &mut feed => {}
-                status = child.wait() => {
-                    let status = status?;
-                    ensure!(status.success(), "'{program}' failed ({status})");
-                    return Ok(());
-                }
-                _ = self.ends.next() => {
-                    if std::mem::replace(&mut self.is_stopping, true) {
-                        bail!("'{program}' was killed");
-                    }
-                    warn!(target: "rumormill::runner", "waiting for '{program}' to exit before stopping; send a second signal to kill it");
-                }
+        let end = program.run(Role::Action { input }, self.time_limit, forced_stop).await.map(|it| it.end);
+        // A daemon started by the command would hold the inherited lock indefinitely, so the next command locks
+        // a new file. After a kill the file stays, and the next command waits for any surviving process.
+        if let (Ok(End::Exited(_)) | Err(_), Some(path)) = (&end, &self.lock) {
+            let _ = fs::remove_file(path);
+        }
+        match end? {
+            End::Exited(status) if status.success() => Ok(()),
+            End::Exited(status) => bail!("'{name}' failed ({status})"),
+            End::TimedOut(limit) => {
+                bail!("'{name}' did not finish within {} ms and was killed", limit.as_millis())
+            }
+            End::Cancelled => {
+                self.has_killed = true;
+                bail!("'{name}' was killed")
             }
         }
     }
-}
 
-/// Builds a command from a program name followed by its arguments. Panics if `words` is empty.
-pub(crate) fn command(words: &[impl AsRef<OsStr>]) -> Command {
-    let (program, arguments) = words.split_first().expect("empty commands are rejected during parsing");
-    let mut command = Command::new(program);
-    command.args(arguments);
-    command
+    /// Waits for the lock, if there is one, and lets the next child process inherit it.
+    async fn lock(&mut self) -> anyhow::Result<Option<File>> {
+        let Some(path) = self.lock.clone() else { return Ok(None) };
+        let file = self.unless_stopped(lock(&path)).await.context("interrupted by a signal")??;
+        #[cfg(unix)]
+        rustix::io::fcntl_setfd(&file, rustix::io::FdFlags::empty())?;
+        Ok(Some(file))
+    }
 }
 
 /// Returns the next retry delay, given the previous delay `last`.
@@ -132,7 +133,7 @@ async fn lock(path: &Path) -> anyhow::Result<File> {
         if !std::mem::replace(&mut has_warned, true) {
             warn!(
                 target: "rumormill::runner",
-                "waiting for a command started before the restart; remove {} to continue now",
+                "waiting for a command started before the restart or the last timeout; remove {} to continue now",
                 path.display()
             );
         }

@@ -1,6 +1,6 @@
 //! Portable handling of termination and reload signals.
 
-use std::io;
+use std::io::{self, IsTerminal};
 
 /// The source of a termination request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,12 +11,55 @@ pub(crate) enum Termination {
     Terminate,
 }
 
-/// Waits for Ctrl-C or SIGTERM.
+/// A stream of requests to stop: Ctrl-C, SIGTERM, and the SIGHUP of a terminal that has closed. Any other SIGHUP
+/// is left to [`Hangups`], and does not end the process.
+pub(crate) struct Stops {
+    terminations: Terminations,
+    hangups: Hangups,
+    /// Which standard streams are terminals. Under `nohup`, none is.
+    terminals: [bool; 3],
+}
+
+impl Stops {
+    pub(crate) fn new() -> io::Result<Self> {
+        Ok(Self { terminals: terminals(), terminations: Terminations::new()?, hangups: Hangups::new()? })
+    }
+
+    /// Waits for the next request.
+    pub(crate) async fn next(&mut self) {
+        loop {
+            tokio::select! {
+                _ = self.terminations.next() => return,
+                () = self.hangups.next() => if std::mem::replace(&mut self.terminals, terminals()) != self.terminals {
+                    return;
+                },
+            }
+        }
+    }
+}
+
+fn terminals() -> [bool; 3] {
+    [io::stdin().is_terminal(), io::stdout().is_terminal(), io::stderr().is_terminal()]
+}
+
+/// Waits for a request to stop.
 pub(crate) async fn termination() {
-    match Terminations::new() {
-        Ok(mut ends) => drop(ends.next().await),
+    match Stops::new() {
+        Ok(mut stops) => stops.next().await,
         Err(_) => std::future::pending().await,
     }
+}
+
+/// Makes the process exit with status 0 on a request to stop, for commands that only print. A separate thread
+/// waits for the request, because the main thread blocks while the reader of its output is stalled.
+pub(crate) fn exit_on_termination() -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let mut stops = runtime.block_on(async { Stops::new() })?;
+    std::thread::Builder::new().spawn(move || {
+        runtime.block_on(stops.next());
+        std::process::exit(0)
+    })?;
+    Ok(())
 }
 
 #[cfg(unix)]

@@ -10,7 +10,8 @@ use super::subscription::{self, Mirror, Update};
 use crate::args::WatchArgs;
 use crate::commands::connect::plain;
 use crate::support::locked_file::LockedFile;
-use crate::support::runner::{self, Runner, alarm, backoff};
+use crate::support::process::Program;
+use crate::support::runner::{Runner, alarm, backoff};
 use journal::{Journal, Record};
 use queue::Queue;
 use rumormill_api::exact::EntryView;
@@ -19,7 +20,6 @@ use serde_json::json;
 use std::cell::RefCell;
 use std::ffi::OsString;
 use std::time::Duration;
-use tokio::process::Command;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -34,7 +34,7 @@ const VARIABLE_BYTES_MAX: usize = 64 * 1024;
 
 pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let file = args.state.as_deref().map(LockedFile::take).transpose()?;
-    let mut runner = Runner::new(file.as_ref())?;
+    let mut runner = Runner::new(file.as_ref(), args.command_timeout_ms)?;
     let journal = Journal::open(&args.prefix, file)?;
     let watcher = RefCell::new(Watcher {
         skips_snapshot: args.only_new && journal.is_new(),
@@ -57,8 +57,10 @@ pub(crate) async fn run(args: &WatchArgs) -> anyhow::Result<()> {
     let work = async {
         while let Some(job) = runner.unless_stopped(next_job(&watcher, &changed)).await {
             let job = job?;
-            let outcome = runner.run(job.command(&args.exec), &job.input()).await;
-            watcher.borrow_mut().finish(job, outcome)?;
+            match runner.run(job.program(&args.exec), &job.input()).await {
+                Err(failure) if runner.is_stopping() => return runner.stop_after(failure),
+                outcome => watcher.borrow_mut().finish(job, outcome)?,
+            }
         }
         Ok(())
     };
@@ -155,9 +157,10 @@ struct Job {
 }
 
 impl Job {
-    fn command(&self, words: &[OsString]) -> Command {
+    fn program(&self, words: &[OsString]) -> Program {
         let [event, key, kind, value] = VARIABLES;
-        let mut command = runner::command(words);
+        let mut program = Program::new(words);
+        let command = &mut program.command;
         command.env(event, if self.entry.is_some() { "change" } else { "gone" });
         command.env(key, &self.key).env(kind, self.kind.to_string());
         match self.entry.as_ref().map(|entry| plain(&entry.value)) {
@@ -166,7 +169,7 @@ impl Job {
             }
             _ => command.env_remove(value),
         };
-        command
+        program
     }
 
     fn input(&self) -> String {

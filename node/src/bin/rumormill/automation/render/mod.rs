@@ -1,7 +1,11 @@
 //! `rumormill render`: keeps a file up to date with a template that reads keys, services and members.
 //!
-//! After every change or failure, the template is rendered again and any outstanding steps are retried.
+//! After every change or failure, the template is rendered again and any outstanding steps are retried. SIGHUP
+//! reloads the template.
 
+mod filters;
+mod missing;
+mod number;
 mod output;
 mod sources;
 mod template;
@@ -12,20 +16,25 @@ use crate::support::exit::Exit;
 use crate::support::locked_file::LockedFile;
 use crate::support::output::print;
 use crate::support::runner::{Runner, alarm, backoff};
+use crate::support::signals::Hangups;
 use sources::Sources;
 use std::path::Path;
 use std::time::Duration;
 use template::Template;
 use tokio::time::{Instant, sleep};
-use tracing::warn;
+use tracing::{info, warn};
 
 /// Minimum time between renders, which limits how often dependent programs are reloaded.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
+/// Output paths that mean stdout. If stdout is redirected, the links among them lead to a file that must not be
+/// replaced.
+const STDOUT: [&str; 4] = ["-", "/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"];
+
 pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
     let mut sources = Sources::new(&args.target);
-    let template = Template::read(&args.template, sources.data())?;
-    let is_stdout = args.out == Path::new("-");
+    let mut template = Template::read(&args.template, sources.data())?;
+    let is_stdout = STDOUT.iter().any(|path| args.out == Path::new(path));
     if is_stdout && (args.check.is_some() || !args.exec.is_empty()) {
         return Err(Exit::usage("--check and --exec require an output file; pass a path instead of -"));
     }
@@ -41,9 +50,12 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         return print(&sources.complete(|| template.render()).await??);
     }
     let file = LockedFile::take(&args.out)?;
-    let mut runner = Runner::new(Some(&file))?;
+    let mut runner = Runner::new(Some(&file), args.command_timeout_ms)?;
+    let mut hangups = Hangups::new()?;
     let mut pause = Duration::ZERO;
-    while let Some(rendered) = runner.unless_stopped(sources.complete(|| template.render())).await {
+    while let Some(rendered) =
+        runner.unless_stopped(render(&mut template, args, &mut sources, &mut hangups)).await
+    {
         let written = match rendered? {
             Ok(text) => output::replace(&text, &file, args, &mut runner).await,
             Err(error) => Err(error),
@@ -53,21 +65,63 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         if args.once {
             return outcome;
         }
-        pause = if outcome.is_ok() { Duration::ZERO } else { backoff(pause) };
-        let retry = outcome.err().map(|error| {
-            warn!(target: "rumormill::render", "{error:#}; retrying in {pause:?} or on the next change");
-            Instant::now() + pause
-        });
-        runner.unless_stopped(wait(&mut sources, retry)).await.transpose()?;
+        let retry = match outcome {
+            Ok(()) => {
+                pause = Duration::ZERO;
+                None
+            }
+            Err(failure) if runner.is_stopping() => return runner.stop_after(failure),
+            Err(error) => {
+                pause = backoff(pause);
+                warn!(target: "rumormill::render", "{error:#}; retrying in {pause:?} or on the next change");
+                Some(Instant::now() + pause)
+            }
+        };
+        let wait = async {
+            sleep(INTERVAL_MIN).await;
+            tokio::select! {
+                changed = sources.changed() => return changed,
+                () = alarm(retry) => {}
+                () = hangups.next() => reload(&mut template, args, &sources),
+            }
+            Ok(())
+        };
+        runner.unless_stopped(wait).await.transpose()?;
     }
     anyhow::ensure!(!args.once, "stopped before {} was written", args.out.display());
     Ok(())
 }
 
-async fn wait(sources: &mut Sources, retry: Option<Instant>) -> anyhow::Result<()> {
-    sleep(INTERVAL_MIN).await;
-    tokio::select! {
-        changed = sources.changed() => changed,
-        () = alarm(retry) => Ok(()),
+/// Renders the template once its data has been loaded. The outer error is permanent, and the inner one is an error
+/// in the template.
+async fn render(
+    template: &mut Template,
+    args: &RenderArgs,
+    sources: &mut Sources,
+    hangups: &mut Hangups,
+) -> anyhow::Result<anyhow::Result<String>> {
+    loop {
+        tokio::select! {
+            biased;
+            () = hangups.next() => reload(template, args, sources),
+            rendered = sources.complete(|| template.render()) => return rendered,
+        }
+    }
+}
+
+/// Reads the template again, and keeps the previous one if that fails.
+fn reload(template: &mut Template, args: &RenderArgs, sources: &Sources) {
+    // A pipe or a terminal cannot be read twice.
+    if args.template == Path::new("-") || args.template.metadata().is_ok_and(|it| !it.is_file()) {
+        return;
+    }
+    match Template::read(&args.template, sources.data()) {
+        Ok(next) => {
+            *template = next;
+            info!(target: "rumormill::render", "reloaded the template");
+        }
+        Err(error) => {
+            warn!(target: "rumormill::render", "failed to reload: {error:#}; keeping the previous template")
+        }
     }
 }

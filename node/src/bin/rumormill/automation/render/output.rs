@@ -5,11 +5,13 @@
 
 use crate::args::RenderArgs;
 use crate::support::locked_file::LockedFile;
-use crate::support::runner::{Runner, command};
+use crate::support::process::Program;
+use crate::support::runner::Runner;
 use anyhow::Context;
 use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
-use tracing::info;
+use tracing::{info, warn};
 
 /// Permissions of a new file before the umask is applied, the same as for a shell redirection.
 const NEW_FILE: u32 = 0o666;
@@ -33,7 +35,7 @@ pub(super) async fn replace(
     let extension = args.out.extension().filter(|_| args.check.is_some());
     let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
     if let Some(check) = &args.check {
-        let checked = runner.run(command(&with_path(check, draft.path())), text).await;
+        let checked = runner.run(Program::new(&with_path(check, draft.path())), text).await;
         checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
     }
     let marker = file.helper(PENDING);
@@ -41,13 +43,25 @@ pub(super) async fn replace(
     if is_marked_here {
         fs::write(&marker, "").with_context(cannot_write)?;
     }
+    #[cfg(unix)]
+    if fs::metadata(file.path()).is_ok_and(|old| std::os::unix::fs::MetadataExt::nlink(&old) > 1) {
+        warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
+    }
     let replaced = draft
         .replace(file.path())
         .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
     if replaced.is_err() && is_marked_here {
         fs::remove_file(marker).with_context(cannot_write)?;
     }
-    replaced.with_context(cannot_write)
+    match replaced {
+        Err(error) if error.kind() == ErrorKind::ResourceBusy => {
+            anyhow::bail!(
+                "{}: {error}, or render to another FILE and add `--exec cp FILE {out}`",
+                cannot_write()
+            )
+        }
+        replaced => replaced.with_context(cannot_write),
+    }
 }
 
 /// Runs the `--exec` command unless it has already succeeded since the file was last replaced.
@@ -60,7 +74,7 @@ pub(super) async fn run_pending(
     if args.exec.is_empty() || !marker.exists() {
         return Ok(());
     }
-    runner.run(command(&args.exec), "").await?;
+    runner.run(Program::new(&args.exec), "").await?;
     fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
 }
 

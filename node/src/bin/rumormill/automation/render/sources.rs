@@ -107,7 +107,7 @@ impl Sources {
             if has_cluster && !std::mem::replace(&mut self.follows_cluster, true) {
                 let (target, data) = (self.target.clone(), self.data.clone());
                 let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
-                self.followers.spawn(async move { subscription::values("cluster", &target, store).await });
+                self.followers.spawn(async move { subscription::cluster(&target, store).await });
             }
             self.changed().await?;
         }

@@ -4,7 +4,7 @@
 
 mod probe;
 
-use crate::config::services::{Check, Declared};
+use crate::config::services::{Check, Declared, NOT_CHECKED};
 use probe::Outcome;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
 use rumormill_core::{Health, Service};
@@ -40,7 +40,7 @@ impl Checks {
                 None => publish(service.clone(), node).await,
                 // Keep the existing record until the new check has a result.
                 Some(_) if published.contains(&service.name) => true,
-                Some(_) => publish(service.clone().with_health(Health::Down, "not checked yet"), node).await,
+                Some(_) => publish(service.clone().with_health(Health::Down, NOT_CHECKED), node).await,
             };
             if is_published {
                 self.0

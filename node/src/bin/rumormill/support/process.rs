@@ -1,0 +1,231 @@
+//! Runs one user-supplied program without a shell. Health checks, `--exec` and `--check` all use this module.
+//!
+//! The program leads its own process group, so that a timeout or a forced stop also ends the processes that it
+//! started. It inherits the resource limits that this process was started with.
+
+use super::file_limit;
+use anyhow::Context;
+use std::ffi::OsStr;
+use std::future::pending;
+use std::pin::pin;
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+use tokio::io::{self, AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, Command};
+use tokio::time::{sleep, timeout};
+
+/// Time between SIGTERM and SIGKILL. It lets wrappers such as `sudo` and `timeout` forward the signal.
+const KILL_GRACE: Duration = Duration::from_secs(1);
+
+/// How long to keep reading after a program has exited. A process that left the group can keep the pipes open.
+const OUTPUT_GRACE: Duration = Duration::from_millis(100);
+
+/// A program with its arguments and environment.
+pub(crate) struct Program {
+    pub(crate) name: String,
+    pub(crate) command: Command,
+}
+
+/// The purpose of a program, which determines its standard streams and the fate of its child processes.
+#[derive(Clone, Copy)]
+pub(crate) enum Role<'a> {
+    /// A health check. The start of each output stream is captured, and its process group never outlives it.
+    Probe { output_bytes_max: usize },
+    /// A command that reads `input` and shares this process's output. It may leave a daemon running.
+    Action { input: &'a str },
+}
+
+pub(crate) enum End {
+    Exited(ExitStatus),
+    TimedOut(Duration),
+    Cancelled,
+}
+
+pub(crate) struct Finished {
+    pub(crate) end: End,
+    /// The captured part of stderr, followed by that of stdout.
+    pub(crate) output: String,
+}
+
+impl Program {
+    /// Creates a program from its name followed by its arguments. Panics if `words` is empty.
+    pub(crate) fn new(words: &[impl AsRef<OsStr>]) -> Self {
+        let (name, arguments) = words.split_first().expect("empty commands are rejected during parsing");
+        let mut command = Command::from(file_limit::command(name.as_ref()));
+        command.args(arguments).kill_on_drop(true);
+        Self { name: name.as_ref().display().to_string(), command }
+    }
+
+    /// Runs the program until it exits, `limit` elapses or `cancel` completes. Dropping the future kills it.
+    pub(crate) async fn run(
+        self,
+        role: Role<'_>,
+        limit: Option<Duration>,
+        cancel: impl Future<Output = ()>,
+    ) -> anyhow::Result<Finished> {
+        let (mut child, group) = self.spawn(role)?;
+        let (input, bytes_max) = match role {
+            Role::Probe { output_bytes_max } => ("", output_bytes_max),
+            Role::Action { input } => (input, 0),
+        };
+        let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let end = {
+            let feed = async {
+                if let Some(mut stdin) = stdin {
+                    // The program is not required to read its input.
+                    let _ = stdin.write_all(input.as_bytes()).await;
+                }
+                pending().await
+            };
+            let mut read = pin!(async {
+                tokio::join!(head(stdout, &mut out, bytes_max), head(stderr, &mut err, bytes_max))
+            });
+            let mut wait = pin!(wait(child, group, role, limit, cancel));
+            tokio::select! {
+                never = feed => never,
+                end = async {
+                    tokio::select! {
+                        _ = &mut read => wait.await,
+                        end = &mut wait => {
+                            let _ = timeout(OUTPUT_GRACE, read).await;
+                            end
+                        }
+                    }
+                } => end?,
+            }
+        };
+        let output = format!("{} {}", String::from_utf8_lossy(&err), String::from_utf8_lossy(&out));
+        Ok(Finished { end, output })
+    }
+
+    fn spawn(self, role: Role<'_>) -> anyhow::Result<(Child, system::Group)> {
+        let Self { name, mut command } = self;
+        let has_group = match role {
+            Role::Probe { .. } => {
+                command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+                true
+            }
+            Role::Action { .. } => {
+                command.stdin(Stdio::piped());
+                // Only the terminal's foreground group can prompt for a password. Ctrl-C reaches all its members.
+                !system::is_in_foreground()
+            }
+        };
+        let hint = if name.contains(' ') { " (no shell is used; pass each argument separately)" } else { "" };
+        system::spawn(&mut command, has_group).with_context(|| format!("cannot start '{name}'{hint}"))
+    }
+}
+
+async fn wait(
+    mut child: Child,
+    group: system::Group,
+    role: Role<'_>,
+    limit: Option<Duration>,
+    cancel: impl Future<Output = ()>,
+) -> io::Result<End> {
+    let is_action = matches!(role, Role::Action { .. });
+    let expiry = async {
+        let Some(limit) = limit else { return pending().await };
+        sleep(limit).await;
+        limit
+    };
+    let end = tokio::select! {
+        biased;
+        status = child.wait() => End::Exited(status?),
+        limit = expiry => End::TimedOut(limit),
+        () = cancel => End::Cancelled,
+    };
+    match end {
+        End::Exited(_) if is_action => group.release(),
+        _ if is_action && group.terminate(&child) => drop(timeout(KILL_GRACE, child.wait()).await),
+        _ => {}
+    }
+    // Dropping the group and the child kills them. The runtime then reaps the child.
+    Ok(end)
+}
+
+/// Appends the first `bytes_max` bytes from `pipe` to `head`. The rest is discarded, so the writer never blocks.
+async fn head(pipe: Option<impl AsyncRead + Unpin>, head: &mut Vec<u8>, bytes_max: usize) -> io::Result<()> {
+    if let Some(mut pipe) = pipe {
+        (&mut pipe).take(bytes_max as u64).read_to_end(head).await?;
+        io::copy(&mut pipe, &mut io::sink()).await?;
+    }
+    Ok(())
+}
+
+#[cfg(unix)]
+mod system {
+    use super::{Child, Command, io};
+    use rustix::process::{Pid, Signal, getpgrp, kill_process, kill_process_group};
+    use rustix::termios::tcgetpgrp;
+    use std::fs::File;
+
+    /// A guard that kills a program's process group, if it has its own, when dropped.
+    pub(super) struct Group(Option<Pid>);
+
+    pub(super) fn is_in_foreground() -> bool {
+        File::open("/dev/tty").is_ok_and(|terminal| tcgetpgrp(terminal) == Ok(getpgrp()))
+    }
+
+    pub(super) fn spawn(command: &mut Command, has_group: bool) -> io::Result<(Child, Group)> {
+        if has_group {
+            command.process_group(0);
+        }
+        let child = command.spawn()?;
+        let group = Group(pid(&child).filter(|_| has_group));
+        Ok((child, group))
+    }
+
+    fn pid(child: &Child) -> Option<Pid> {
+        Pid::from_raw(child.id()?.cast_signed())
+    }
+
+    impl Group {
+        /// Lets the remaining processes keep running.
+        pub(super) fn release(mut self) {
+            self.0 = None;
+        }
+
+        /// Sends SIGTERM to the group, or to `child` if it has none. Returns `true` on success.
+        pub(super) fn terminate(&self, child: &Child) -> bool {
+            match self.0 {
+                Some(group) => kill_process_group(group, Signal::TERM).is_ok(),
+                None => pid(child).is_some_and(|child| kill_process(child, Signal::TERM).is_ok()),
+            }
+        }
+    }
+
+    impl Drop for Group {
+        fn drop(&mut self) {
+            if let Some(group) = self.0 {
+                // This usually fails because all processes in the group have already exited.
+                let _ = kill_process_group(group, Signal::KILL);
+            }
+        }
+    }
+}
+
+#[cfg(not(unix))]
+mod system {
+    use super::{Child, Command, io};
+
+    /// A placeholder for platforms without process groups.
+    pub(super) struct Group;
+
+    pub(super) fn is_in_foreground() -> bool {
+        false
+    }
+
+    pub(super) fn spawn(command: &mut Command, _has_group: bool) -> io::Result<(Child, Group)> {
+        Ok((command.spawn()?, Group))
+    }
+
+    impl Group {
+        pub(super) fn release(self) {}
+
+        pub(super) fn terminate(&self, _child: &Child) -> bool {
+            false
+        }
+    }
+}
