@@ -86,7 +86,10 @@ pub use base::{hash, ordered};
 pub use base::{record, rng, sort};
 pub use engine::event::{self, Event, TraceEvent, TraceRecord};
 pub use engine::{Engine, ForgetError, Input, LeaveError, Output};
-pub use membership::{Health, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status, Tags};
+pub use membership::{
+    Health, Instance, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status, Tags, TtlCheck,
+    Weights,
+};
 pub use state::hlc::Hlc;
 pub use state::text::Text;
 pub use state::version::VersionVector;

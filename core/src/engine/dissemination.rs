@@ -8,6 +8,7 @@ use crate::broadcast::router::{Peers, Router, Targets};
 use crate::broadcast::throttle::Pace;
 use crate::config::Mode;
 use crate::id::NodeId;
+use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
 use crate::sync::PendingSummary;
 use crate::time::Instant;
@@ -177,7 +178,14 @@ impl<S: State> Engine<S> {
     ///
     /// Many changes at once mean that this node was behind, so its peers probably have the records already.
     /// The connected recipients are then asked to compare member lists instead.
-    pub(super) fn spread_members(&mut self, ids: &[NodeId], until: Option<&NodeId>, from: Option<&NodeId>) {
+    /// `patchable` is described at `Outbox::queue_members`.
+    pub(super) fn spread_members(
+        &mut self,
+        ids: &[NodeId],
+        patchable: &Map<NodeId, u64>,
+        until: Option<&NodeId>,
+        from: Option<&NodeId>,
+    ) {
         if ids.is_empty() {
             return;
         }
@@ -185,7 +193,11 @@ impl<S: State> Engine<S> {
         let is_bulk = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         for (target, until) in self.router().record_targets(ids, until, from, is_bulk) {
             if !is_bulk {
-                self.outbox(&target).queue_members(ids, until.as_ref().map(|until| (&target, until)));
+                self.outbox(&target).queue_members(
+                    ids,
+                    patchable,
+                    until.as_ref().map(|until| (&target, until)),
+                );
             } else if self.links.preferred(&target).is_some() {
                 self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Tree });
             }

@@ -115,7 +115,7 @@ pub enum Event {
     Service {
         /// The node that offers the service.
         node: NodeId,
-        /// The service's name.
+        /// The ID of the instance, which defaults to the service's name.
         name: Box<str>,
         /// Its current health, or `None` if it was withdrawn.
         health: Option<Health>,

@@ -102,9 +102,9 @@ impl<S: State> Engine<S> {
                     Some(hash) if hash == ours => self.send_control(from, Message::InSync, Cause::Answer),
                     Some(hash) => self.on_difference(from, hash, mode, now),
                 }
-                if members != self.membership.list().hash()
-                    && self.broadcast.throttle.should_send_list(from, self.pace(), now)
-                {
+                if members == self.membership.list().hash() {
+                    self.instances.on_equal_members(self.membership.list());
+                } else if self.broadcast.throttle.should_send_list(from, self.pace(), now) {
                     self.outbox(from).list = Some(List::Parts);
                 }
             }
@@ -150,7 +150,7 @@ impl<S: State> Engine<S> {
                 if !is_comparable || records.len() > RECORDS_MAX || records.iter().any(is_impossible) {
                     return Err(refuse(TOO_MUCH));
                 }
-                let should_forward = self.on_members(from, &records, until);
+                let should_forward = self.on_members(from, &records, extensions);
                 if let Some(compare) = compare {
                     self.on_compare(from, compare);
                 }
@@ -354,7 +354,7 @@ impl<S: State> Engine<S> {
         &mut self,
         from: &NodeId,
         records: &[Record<MemberUpdate>],
-        until: Option<&NodeId>,
+        extensions: &Extensions,
     ) -> bool {
         // A record that the sender only just accepted may still be too far ahead of this node's clock. It is
         // skipped for now.
@@ -373,9 +373,10 @@ impl<S: State> Engine<S> {
                 fresh.extend(self.on_member_update(update, from));
             }
         }
+        let patchable = self.on_instance_sync(from, records, extensions, &mut fresh);
         // Forward only after merging all records, because each of them can change this node's position on the
         // ring.
-        self.spread_members(&fresh, until, Some(from));
+        self.spread_members(&fresh, &patchable, extensions.until.as_ref(), Some(from));
         denied || !fresh.is_empty()
     }
 

@@ -36,6 +36,7 @@ impl<S: State> Engine<S> {
                 | wire::RANGES
                 | wire::ORIGINS
                 | wire::ACKS
+                | if self.instances.is_empty() { 0 } else { wire::INSTANCES }
                 | self.sync_flag().to_features()
                 | if self.is_admitted { 0 } else { wire::JOINS },
             node: record.id,
@@ -99,6 +100,7 @@ impl<S: State> Engine<S> {
         self.links.on_features(id, features);
         self.ack_waits.reset(&peer, self.now);
         self.send_origin(id, &greeting, features);
+        self.start_instance_sync(id, &greeting, features);
         if features & wire::RANGES == 0 && greeting.address.is_some() {
             self.broadcast.on_old_peer(self.now);
         }

@@ -6,6 +6,7 @@ use crate::engine::event::Event;
 use crate::id::{Address, Incarnation, NodeId};
 use crate::membership::list::News;
 use crate::membership::{Claim, Due, Member, Status, Verdict};
+use crate::ordered::Map;
 use crate::state::State;
 use crate::time::{Duration, Instant};
 use crate::transport::links::Target;
@@ -57,7 +58,7 @@ impl<S: State> Engine<S> {
         if !self.merge_member(record) {
             return false;
         }
-        self.spread_members(&[id], None, from);
+        self.spread_members(&[id], &Map::new(), None, from);
         true
     }
 
@@ -81,7 +82,7 @@ impl<S: State> Engine<S> {
                 self.on_status(id, status);
             }
         }
-        self.emit_service_events(before, &after);
+        self.on_record_changed(before, &after);
         // A record that only adds a confirmation of a suspicion is not forwarded. Only the suspecting members
         // need it, and they are notified directly.
         before.is_none_or(|before| before.standing() != after.standing() || before.metadata != after.metadata)
@@ -191,6 +192,7 @@ impl<S: State> Engine<S> {
 
     fn purge(&mut self, id: &NodeId) {
         self.membership.purge(id);
+        self.instances.forget(id);
         self.reports.remove(id);
         self.pending.forget(id);
         self.links.forget(id);
@@ -207,6 +209,8 @@ impl<S: State> Engine<S> {
             return false;
         }
         if record.metadata.version >= own.metadata.version && record.metadata != own.metadata {
+            // Peers may have a list that this node never published, so a patch would not correct it.
+            self.instances.invalidate(own);
             self.membership.metadata.advance_past(record.metadata.version);
             self.broadcast_metadata();
         }

@@ -8,7 +8,7 @@
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
 //! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
-//! | `commands`, `services` | local writes, tags and services |
+//! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
 //! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats` | reporting to the driver and to observers |
@@ -22,6 +22,7 @@ mod deadline;
 pub mod event;
 mod exchange;
 mod handshake;
+mod instances;
 mod introspection;
 mod links;
 mod members;
@@ -61,7 +62,7 @@ use crate::ordered::{Map, Set};
 use crate::rng::Rng;
 use crate::state::{Change, Merged, State};
 use crate::sync::acks::{AckRequests, AckWaits};
-use crate::sync::{FirstSync, Pending, Repairs};
+use crate::sync::{FirstSync, InstanceLists, Pending, Repairs};
 use crate::time::{Duration, Instant};
 use crate::transport::links::{Links, Target};
 use crate::transport::seeds::Seeds;
@@ -230,6 +231,7 @@ pub struct Engine<S: State> {
     pending: Pending<S>,
     repairs: Repairs,
     first_sync: FirstSync,
+    instances: InstanceLists,
     broadcast: Broadcast<S>,
     seeds: Seeds,
     merges: Merges,
@@ -304,6 +306,7 @@ impl<S: State> Engine<S> {
             pending: Pending::new(config.tuning.limiter, now),
             repairs: Repairs::default(),
             first_sync: FirstSync::new(now),
+            instances: InstanceLists::default(),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
             merges: Merges::default(),

@@ -33,6 +33,7 @@ impl<S: State> Engine<S> {
         if is_incomplete {
             self.state.clear_deficit();
             self.first_sync.accept();
+            self.instances.complete();
             self.update_sync();
         }
         is_incomplete
@@ -43,6 +44,9 @@ impl<S: State> Engine<S> {
             return;
         }
         if let Some(state) = self.first_sync.update(self.sync_facts(), self.now) {
+            if state == SyncState::Synced {
+                self.instances.complete();
+            }
             self.notify(Notice::Sync(state));
         }
     }
@@ -52,6 +56,7 @@ impl<S: State> Engine<S> {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
             has_deficit: self.state.has_deficit(),
+            awaits_instances: !self.is_client() && self.instances.is_awaited(self.members()),
             writes: self.state.version().writes,
         }
     }

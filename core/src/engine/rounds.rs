@@ -42,6 +42,7 @@ impl<S: State> Engine<S> {
         self.close_unused_links(now);
         self.purge_the_dead(now);
         self.suspect_orphans();
+        self.retry_instance_lists();
         self.retry_pending();
         self.send_unknown_message();
     }

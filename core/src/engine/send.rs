@@ -12,7 +12,7 @@ use crate::sync::{Outbox, PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::transport::limiter::Purpose;
 use crate::transport::links::Target;
-use crate::wire::{self, Cause, Codec, Extensions, Frame, Message, MessageKind};
+use crate::wire::{self, Cause, Codec, Extensions, Frame, InstanceSync, Message, MessageKind};
 use alloc::vec::Vec;
 
 /// A message that is about to be sent.
@@ -25,11 +25,12 @@ pub(super) struct Outgoing<S: State> {
     until: Option<NodeId>,
     /// Whether the message requests an acknowledgement.
     requests_ack: bool,
+    pub(super) instances: Option<InstanceSync>,
 }
 
 impl<S: State> Outgoing<S> {
     pub(super) fn new(message: MessageOf<S>, cause: Cause) -> Self {
-        Self { message, cause, writes: 0, until: None, requests_ack: false }
+        Self { message, cause, writes: 0, until: None, requests_ack: false, instances: None }
     }
 
     /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
@@ -178,7 +179,7 @@ impl<S: State> Engine<S> {
                 return Some(Outgoing::new(Message::Announce { writes: Default::default() }, Cause::Missed));
             }
         } else {
-            if !outbox.members.is_empty() || outbox.list.is_some() {
+            if !outbox.members.is_empty() || outbox.list.is_some() || outbox.instances.has_exchange() {
                 return self.next_members(id);
             }
             if !outbox.graft.is_empty() {
@@ -220,13 +221,15 @@ impl<S: State> Engine<S> {
         // A `Down` record that this node created while partitioned may be wrong. It is sent only to the
         // member itself, which can refute it.
         pending.retain(|member, _| member == id || !self.membership.is_doubted(member));
+        let sync = self.next_instance_sync(id, &mut pending);
         let members = self.membership.list();
         let records = take_records(&mut pending, members, |member| self.member_update(member));
+        let instances = self.attach_instance_sync(id, sync, &records);
         let compare = list.map(|list| list.into_message(members));
         let outbox = self.pending.get_mut(id)?;
         outbox.members_until = until.clone().filter(|_| !pending.is_empty());
         outbox.members = pending;
-        Some(Outgoing { until, ..Outgoing::new(Message::Members { records, compare }, cause) })
+        Some(Outgoing { until, instances, ..Outgoing::new(Message::Members { records, compare }, cause) })
     }
 
     pub(super) fn send_message(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>) {
@@ -235,8 +238,10 @@ impl<S: State> Engine<S> {
 
     /// Sends a message with the fields in `extra`, in addition to the usual extensions.
     pub(super) fn send_extended(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>, extra: Extensions) {
-        let Outgoing { message, cause, writes, until, requests_ack } = next;
-        let mut extensions = Extensions { until, tree_s: self.broadcast.tree_s(self.now), ..extra };
+        let Outgoing { message, cause, writes, until, requests_ack, instances } = next;
+        let instances = instances.map(Record);
+        let mut extensions =
+            Extensions { until, instances, tree_s: self.broadcast.tree_s(self.now), ..extra };
         if requests_ack {
             extensions.ack_request = self.take_ack_request(to);
         }

@@ -1,28 +1,81 @@
-//! Publishes this node's tags and services, and reports the services of all members. A service is down if its
-//! node is. This follows Riak Core's node watcher.
+//! Publishes this node's tags and service instances, and reports the instances of all members. An instance is
+//! down if its node is. This follows Riak Core's node watcher.
 
 use super::Engine;
 use crate::engine::event::Event;
 use crate::id::NodeId;
+use crate::membership::instance::Instance;
+use crate::membership::instance_list::{InstanceList, is_listed};
 use crate::membership::member::{Member, Status};
 use crate::membership::metadata::{Health, InvalidMetadata, Service, Tags};
+use crate::ordered::Map;
+use crate::sort::sort_by;
 use crate::state::State;
 use crate::time::Instant;
 use alloc::borrow::ToOwned;
+use alloc::sync::Arc;
+
+/// A member's status and its instances, sorted by ID.
+type Offer<'a> = (Status, &'a [Arc<Instance>]);
 
 impl<S: State> Engine<S> {
-    /// Publishes a service of this node, or updates it.
+    /// Publishes a service of this node, or updates it. This [registers](Self::register) an instance whose ID
+    /// is the name of the service.
     ///
     /// A service with a TTL is marked as down unless it is published again before the TTL expires.
     pub fn publish(&mut self, service: Service, now: Instant) -> Result<(), InvalidMetadata> {
+        service.check()?;
+        self.register(service.into(), now)
+    }
+
+    /// Adds an instance to this node, or replaces the one with the same ID, and restarts its TTL. Nothing is
+    /// sent if the instance is unchanged.
+    ///
+    /// An instance that is in maintenance stays in it, so that an application that registers periodically
+    /// does not override an operator.
+    pub fn register(&mut self, mut instance: Instance, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
-        if self.membership.metadata.publish(service, now)? {
+        if instance.maintenance.is_none() {
+            instance.maintenance = self.own_instance(&instance.id).and_then(|old| old.maintenance.clone());
+        }
+        if self.membership.metadata.register(instance, now)? {
             self.broadcast_metadata();
         }
         Ok(())
     }
 
-    /// Withdraws a service of this node. Returns `false` if there is none with that name.
+    /// Sets the health of one of this node's instances and restarts its TTL. Returns `false` if there is no
+    /// instance with that ID.
+    pub fn set_health(
+        &mut self,
+        id: &str,
+        health: Health,
+        reason: &str,
+        now: Instant,
+    ) -> Result<bool, InvalidMetadata> {
+        let Some(mut instance) = self.own_instance(id).cloned() else { return Ok(false) };
+        instance.service = instance.service.with_health(health, reason);
+        self.register(instance, now).map(|()| true)
+    }
+
+    /// Starts maintenance of one of this node's instances, or ends it if `reason` is `None`. Returns `false` if
+    /// there is no instance with that ID.
+    pub fn set_maintenance(
+        &mut self,
+        id: &str,
+        reason: Option<&str>,
+        now: Instant,
+    ) -> Result<bool, InvalidMetadata> {
+        self.tick(now);
+        let Some(mut instance) = self.own_instance(id).cloned() else { return Ok(false) };
+        instance.maintenance = reason.map(Into::into);
+        if self.membership.metadata.update(instance, now)? {
+            self.broadcast_metadata();
+        }
+        Ok(true)
+    }
+
+    /// Withdraws the instance of this node whose ID is `name`. Returns `false` if there is none.
     pub fn withdraw(&mut self, name: &str, now: Instant) -> bool {
         self.tick(now);
         let was_there = self.membership.metadata.withdraw(name);
@@ -41,58 +94,92 @@ impl<S: State> Engine<S> {
         Ok(())
     }
 
-    /// Returns the services of all listed members, sorted by node and name. The services of an inactive
-    /// member are reported as down.
-    pub fn services(&self) -> impl Iterator<Item = (&NodeId, Service)> {
+    /// Returns this node's instance with the given ID.
+    pub fn own_instance(&self, id: &str) -> Option<&Instance> {
+        self.membership.metadata.instance(id)
+    }
+
+    /// Returns this node's instances, sorted by ID.
+    pub fn own_instances(&self) -> impl Iterator<Item = &Instance> {
+        self.membership.metadata.instances().values().map(|instance| &**instance)
+    }
+
+    /// Returns the instances of all listed members as they were registered, sorted by node, service name and
+    /// ID. Use [`Instance::held_down`] to account for maintenance and the member's status.
+    ///
+    /// A client node sees only the [services in the member records](Member::services).
+    pub fn instances(&self) -> impl Iterator<Item = (&Member, Arc<Instance>)> {
         self.membership.list().iter().flat_map(|member| {
-            member.services().iter().map(move |service| (&member.id, as_seen(member, service)))
+            let mut instances = self.instances.instances(member);
+            sort_by(&mut instances, |a, b| (&a.service.name, &a.id).cmp(&(&b.service.name, &b.id)));
+            instances.into_iter().map(move |instance| (member, instance))
         })
     }
 
-    /// Marks the services whose TTL has expired as down.
+    /// Returns one service for each of the [instances](Self::instances). It is reported as down if its member
+    /// is inactive or it is in maintenance.
+    pub fn services(&self) -> impl Iterator<Item = (&NodeId, Service)> {
+        self.instances().map(|(member, instance)| (&member.id, instance.effective(member.status)))
+    }
+
+    /// Runs the timers of this node's instances.
     pub(super) fn expire_services(&mut self, now: Instant) {
         if self.membership.metadata.expire(now) {
             self.broadcast_metadata();
         }
     }
 
-    /// Stores a new version of this node's metadata in its record and broadcasts it.
+    /// Stores a new version of this node's metadata in its record and its list, and broadcasts it.
     pub(super) fn broadcast_metadata(&mut self) {
         let own = self.membership.own().clone();
         let metadata = self.membership.metadata.next(own.generation);
-        self.on_member(Member { metadata, ..own }, None);
+        let (id, mut patchable) = (own.id.clone(), Map::new());
+        if is_listed(metadata.version) {
+            let empty = InstanceList::default();
+            let list = self.instances.get(&own).filter(|list| list.version != 0).unwrap_or(&empty);
+            let patch = list.diff(&id, &metadata, self.membership.metadata.instances());
+            let list = list.patched(&patch).expect("this node's instances are within the limits");
+            patchable.insert(id.clone(), patch.since);
+            self.store_list(&own, list);
+        }
+        if self.merge_member(Member { metadata, ..own }) {
+            self.spread_members(&[id], &patchable, None, None);
+        }
     }
 
-    /// Emits an event for each service that changed with a member's record.
-    pub(super) fn emit_service_events(&mut self, before: Option<&Member>, after: &Member) {
-        let old = before.map_or(&[][..], Member::services);
-        let new = after.services();
-        if old.is_empty() && new.is_empty() {
-            return;
-        }
-        for service in new {
-            let was = old.iter().find(|other| other.name == service.name);
-            let was = was.zip(before).map(|(service, member)| as_seen(member, service));
-            let is = as_seen(after, service);
-            if was.as_ref() != Some(&is) {
-                let (name, health, reason) = (is.name.into(), Some(is.health), is.reason.into());
-                self.emit(Event::Service { node: after.id.clone(), name, health, reason });
+    /// Stores a newer list of a member, and emits an event for each instance that changed.
+    pub(super) fn store_list(&mut self, member: &Member, list: InstanceList) {
+        let old = self.instances.instances(member);
+        self.instances.insert(member, list);
+        let new = self.instances.instances(member);
+        self.emit_service_events(&member.id, (member.status, &old), (member.status, &new));
+    }
+
+    /// Emits an event for each instance that changed with a member's record.
+    pub(super) fn on_record_changed(&mut self, before: Option<&Member>, after: &Member) {
+        let old = before.map(|before| self.instances.instances(before)).unwrap_or_default();
+        self.instances.on_record(after);
+        let new = self.instances.instances(after);
+        self.emit_service_events(&after.id, (before.unwrap_or(after).status, &old), (after.status, &new));
+    }
+
+    fn emit_service_events(&mut self, node: &NodeId, (was, old): Offer<'_>, (status, new): Offer<'_>) {
+        let find = |list: &[Arc<Instance>], id: &str| list.binary_search_by(|it| it.id.as_str().cmp(id)).ok();
+        for instance in new {
+            let held_down = instance.held_down(status);
+            let is_same = find(old, &instance.id)
+                .is_some_and(|at| old[at] == *instance && old[at].held_down(was) == held_down);
+            if !is_same {
+                let own = (instance.service.health, instance.service.reason.as_str());
+                let (health, reason) = held_down.map_or(own, |reason| (Health::Down, reason));
+                let (name, health, reason) =
+                    (instance.id.as_str().into(), Some(health), reason.to_owned().into());
+                self.emit(Event::Service { node: node.clone(), name, health, reason });
             }
         }
-        for service in old.iter().filter(|old| new.iter().all(|new| new.name != old.name)) {
-            let name = service.name.as_str().into();
-            self.emit(Event::Service { node: after.id.clone(), name, health: None, reason: "".into() });
+        for instance in old.iter().filter(|instance| find(new, &instance.id).is_none()) {
+            let name = instance.id.as_str().into();
+            self.emit(Event::Service { node: node.clone(), name, health: None, reason: "".into() });
         }
     }
-}
-
-/// Returns the service with its effective health, which is down if its member is not active.
-fn as_seen(member: &Member, service: &Service) -> Service {
-    let gone = match member.status {
-        Status::Joining | Status::Alive | Status::Suspect => return service.clone(),
-        Status::Down => "its node is down",
-        Status::Leaving => "its node is leaving",
-        Status::Left => "its node has left",
-    };
-    Service { health: Health::Down, reason: gone.to_owned(), ..service.clone() }
 }

@@ -3,10 +3,12 @@
 //! These correspond to Riak Core's node watcher, Serf's tags and Consul's services. Metadata is part of the
 //! member's record, so it is disseminated, merged and purged with that record.
 
+use super::instance::{
+    INSTANCE_BYTES_MAX, INSTANCE_TAGS_MAX, INSTANCES_BYTES_MAX, INSTANCES_MAX, LABEL_BYTES_MAX, LABELS_MAX,
+    TAG_NAME_BYTES_MAX, TAG_VALUE_BYTES_MAX,
+};
 use crate::base::record;
 use crate::id::Generation;
-use crate::ordered::Map;
-use crate::time::{Duration, Instant};
 use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -16,7 +18,7 @@ use core::fmt;
 use core::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
-/// Maximum number of services of one member.
+/// Maximum number of services in a member's record. A member can have more [instances](INSTANCES_MAX).
 pub const SERVICES_MAX: usize = 32;
 
 /// Maximum number of tags of one member or service.
@@ -107,6 +109,44 @@ pub enum InvalidMetadata {
     /// The total size exceeds [`METADATA_BYTES_MAX`].
     #[error("the tags and services of a node may total at most {METADATA_BYTES_MAX} bytes")]
     TooLarge,
+    /// The ID of an instance is empty, is too long or contains control characters.
+    #[error(
+        "an instance ID must be 1 to {TEXT_BYTES_MAX} bytes without control characters, and not '.' or '..'"
+    )]
+    Id,
+    /// An instance has too many tags, or an invalid one.
+    #[error(
+        "an instance may have at most {INSTANCE_TAGS_MAX} tags; a name must be 1 to {TAG_NAME_BYTES_MAX} letters, \
+         digits, '-', '_', '.' or '/', and a value at most {TAG_VALUE_BYTES_MAX} bytes without control characters"
+    )]
+    InstanceTags,
+    /// An instance has too many labels, or an invalid one.
+    #[error(
+        "an instance may have at most {LABELS_MAX} labels, each of at most {LABEL_BYTES_MAX} bytes without \
+         control characters"
+    )]
+    Labels,
+    /// The ID of a check is empty, is too long or contains control characters.
+    #[error("a check ID must be 1 to {} bytes without control characters", 2 * TEXT_BYTES_MAX)]
+    CheckId,
+    /// Another instance of this member has a check with the same ID.
+    #[error("another instance on this node has a check with this ID; choose a different check ID")]
+    DuplicateCheck,
+    /// The time after which an instance that is down is deregistered is zero or exceeds [`TTL_MS_MAX`].
+    #[error("the time until deregistration must be between 1 ms and 30 days")]
+    DeregisterAfter,
+    /// The size of an instance exceeds [`INSTANCE_BYTES_MAX`].
+    #[error("an instance may total at most {INSTANCE_BYTES_MAX} bytes; remove some tags or labels")]
+    InstanceTooLarge,
+    /// The member would exceed [`INSTANCES_MAX`] or [`INSTANCES_BYTES_MAX`].
+    #[error(
+        "a node may have at most {INSTANCES_MAX} instances, which may total {INSTANCES_BYTES_MAX} bytes; \
+         deregister one first"
+    )]
+    TooManyInstances,
+    /// The node has no address, and the instance needs more than a [`Service`] can represent.
+    #[error("a node without an address can publish only plain services, without an ID, labels or a check")]
+    ClientInstance,
 }
 
 /// A service that a member offers.
@@ -149,17 +189,21 @@ impl Service {
 
     /// Checks the service against all limits.
     pub fn check(&self) -> Result<(), InvalidMetadata> {
+        self.check_without_tags()?;
+        check_tags(&self.tags)
+    }
+
+    pub(super) fn check_without_tags(&self) -> Result<(), InvalidMetadata> {
         check_name("service", &self.name)?;
         check_text("a reason", &self.reason)?;
         check_text("an address", self.address.as_deref().unwrap_or_default())?;
-        check_tags(&self.tags)?;
         match self.ttl_ms {
             Some(ttl) if !(1..=TTL_MS_MAX).contains(&ttl) => Err(InvalidMetadata::Ttl),
             _ => Ok(()),
         }
     }
 
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         let address = self.address.as_ref().map_or(0, String::len);
         self.name.len() + self.reason.len() + address + bytes_of(&self.tags)
     }
@@ -177,8 +221,17 @@ pub fn check_tags(tags: &Tags) -> Result<(), InvalidMetadata> {
 }
 
 /// Deserializes at most [`TAGS_MAX`] tags.
-fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
-    struct Few;
+pub(super) fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
+    read_tags_upto(d, TAGS_MAX, InvalidMetadata::TooManyTags)
+}
+
+/// Deserializes tags, and fails with `error` if there are more than `max`.
+pub(super) fn read_tags_upto<'de, D: Deserializer<'de>>(
+    d: D,
+    max: usize,
+    error: InvalidMetadata,
+) -> Result<Tags, D::Error> {
+    struct Few(usize, InvalidMetadata);
     impl<'de> de::Visitor<'de> for Few {
         type Value = Tags;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -188,14 +241,14 @@ fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
             let mut tags = Tags::new();
             while let Some((name, value)) = entries.next_entry()? {
                 tags.insert(name, value);
-                if tags.len() > TAGS_MAX {
-                    return Err(de::Error::custom(InvalidMetadata::TooManyTags));
+                if tags.len() > self.0 {
+                    return Err(de::Error::custom(self.1));
                 }
             }
             Ok(tags)
         }
     }
-    d.deserialize_map(Few)
+    d.deserialize_map(Few(max, error))
 }
 
 /// Deserializes at most [`SERVICES_MAX`] services.
@@ -212,21 +265,25 @@ pub fn read_tag(text: &str) -> Result<(String, String), InvalidMetadata> {
 }
 
 fn check_name(of: &'static str, name: &str) -> Result<(), InvalidMetadata> {
+    if is_name(name, NAME_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Name(of)) }
+}
+
+pub(super) fn is_name(name: &str, bytes_max: usize) -> bool {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_./".contains(&b);
     // Names are used in URL paths, and clients and proxies normalise these segments away.
     let is_lost = |part: &str| matches!(part, "" | "." | "..");
-    let is_valid = (1..=NAME_BYTES_MAX).contains(&name.len())
-        && name.bytes().all(allowed)
-        && !name.split('/').any(is_lost);
-    if is_valid { Ok(()) } else { Err(InvalidMetadata::Name(of)) }
+    (1..=bytes_max).contains(&name.len()) && name.bytes().all(allowed) && !name.split('/').any(is_lost)
 }
 
-fn check_text(what: &'static str, text: &str) -> Result<(), InvalidMetadata> {
-    let is_valid = text.len() <= TEXT_BYTES_MAX && !text.chars().any(char::is_control);
-    if is_valid { Ok(()) } else { Err(InvalidMetadata::Text(what)) }
+pub(super) fn check_text(what: &'static str, text: &str) -> Result<(), InvalidMetadata> {
+    if is_text(text, TEXT_BYTES_MAX) { Ok(()) } else { Err(InvalidMetadata::Text(what)) }
 }
 
-fn bytes_of(tags: &Tags) -> usize {
+pub(super) fn is_text(text: &str, bytes_max: usize) -> bool {
+    text.len() <= bytes_max && !text.chars().any(char::is_control)
+}
+
+pub(super) fn bytes_of(tags: &Tags) -> usize {
     tags.iter().map(|(name, value)| name.len() + value.len()).sum()
 }
 
@@ -288,151 +345,10 @@ impl<'de> Deserialize<'de> for Metadata {
     }
 }
 
-/// This node's own metadata and the expiry times of its services.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct OwnMetadata {
-    published: Metadata,
-    /// When the health of each service with a TTL expires.
-    ends: Map<String, Instant>,
-}
-
-impl OwnMetadata {
-    /// Replaces the tags. Returns `true` if they changed.
-    pub(crate) fn set_tags(&mut self, tags: Tags) -> Result<bool, InvalidMetadata> {
-        if *self.published.tags == tags {
-            return Ok(false);
-        }
-        self.change(Metadata { tags: tags.into(), ..self.published.clone() })?;
-        Ok(true)
-    }
-
-    /// Adds or updates a service. Returns `true` if it changed. Publishing an identical service only renews
-    /// its TTL.
-    pub(crate) fn publish(&mut self, service: Service, now: Instant) -> Result<bool, InvalidMetadata> {
-        let (name, ttl) = (service.name.clone(), service.ttl_ms);
-        let mut services = self.published.services.to_vec();
-        let is_change = match services.binary_search_by(|other| other.name.cmp(&service.name)) {
-            Ok(at) if services[at] == service => false,
-            Ok(at) => {
-                services[at] = service;
-                true
-            }
-            Err(at) => {
-                services.insert(at, service);
-                true
-            }
-        };
-        if is_change {
-            self.change(Metadata { services: services.into(), ..self.published.clone() })?;
-        }
-        match ttl {
-            Some(ttl) => self.ends.insert(name, now + Duration::from_millis(ttl)),
-            None => self.ends.remove(&name),
-        };
-        Ok(is_change)
-    }
-
-    /// Removes a service. Returns `false` if there is none with that name.
-    pub(crate) fn withdraw(&mut self, name: &str) -> bool {
-        let services: Arc<[Service]> =
-            self.published.services.iter().filter(|service| service.name != name).cloned().collect();
-        let was_there = services.len() < self.published.services.len();
-        if was_there {
-            self.ends.remove(&name.to_owned());
-            self.published = Metadata { services, ..self.published.clone() };
-        }
-        was_there
-    }
-
-    /// Returns when the next TTL expires.
-    pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.ends.values().min().copied()
-    }
-
-    /// Marks the services whose TTL has expired as down. Returns `true` if there were any.
-    pub(crate) fn expire(&mut self, now: Instant) -> bool {
-        let due: Vec<String> =
-            self.ends.iter().filter(|(_, end)| now >= **end).map(|(name, _)| name.clone()).collect();
-        if due.is_empty() {
-            return false;
-        }
-        let mut services = self.published.services.to_vec();
-        for service in services.iter_mut().filter(|service| due.contains(&service.name)) {
-            let ttl = Duration::from_millis(service.ttl_ms.unwrap_or_default());
-            service.health = Health::Down;
-            service.reason = alloc::format!("TTL expired: no health update for {ttl}");
-        }
-        self.ends.retain(|name, _| !due.contains(name));
-        self.published.services = services.into();
-        true
-    }
-
-    /// Increments the version and returns the metadata for this node's record.
-    pub(crate) fn next(&mut self, generation: Generation) -> Metadata {
-        self.published.generation = generation;
-        self.published.version += 1;
-        self.published.clone()
-    }
-
-    /// Ensures that the next version is greater than `version`, which an earlier generation of this node
-    /// published.
-    pub(crate) fn advance_past(&mut self, version: u64) {
-        self.published.version = self.published.version.max(version);
-    }
-
-    fn change(&mut self, changed: Metadata) -> Result<(), InvalidMetadata> {
-        changed.check()?;
-        self.published = changed;
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const NOW: Instant = Instant::from_micros(1_000_000);
-
-    fn names(own: &OwnMetadata) -> Vec<&str> {
-        own.published.services.iter().map(|service| service.name.as_str()).collect()
-    }
-
-    #[test]
-    fn services_are_sorted_and_republishing_is_not_a_change() {
-        let mut own = OwnMetadata::default();
-        for name in ["web", "api"] {
-            assert_eq!(own.publish(Service::new(name), NOW), Ok(true));
-        }
-        assert_eq!(names(&own), ["api", "web"]);
-        assert_eq!(own.publish(Service::new("web"), NOW), Ok(false));
-        assert_eq!(own.publish(Service::new("web").with_health(Health::Down, "why"), NOW), Ok(true));
-        assert!(!own.withdraw("db"));
-        assert!(own.withdraw("api"));
-        for n in 1..SERVICES_MAX {
-            assert_eq!(own.publish(Service::new(&alloc::format!("s{n}")), NOW), Ok(true));
-        }
-        assert_eq!(own.publish(Service::new("more"), NOW), Err(InvalidMetadata::TooManyServices));
-        assert_eq!(own.published.services.len(), SERVICES_MAX, "nothing changed");
-    }
-
-    #[test]
-    fn health_expires_unless_its_ttl_is_renewed() {
-        let mut own = OwnMetadata::default();
-        let web = Service { ttl_ms: Some(1_000), ..Service::new("web") };
-        own.publish(web.clone(), NOW).expect("valid");
-        own.publish(Service::new("api"), NOW).expect("valid");
-        let later = NOW + Duration::from_millis(900);
-        assert_eq!(own.publish(web.clone(), later), Ok(false), "a renewal is not a change");
-        assert!(!own.expire(NOW + Duration::from_millis(1_000)));
-        let end = own.deadline().expect("the service has a TTL");
-        assert_eq!(end, later + Duration::from_secs(1));
-        assert!(own.expire(end));
-        assert_eq!(own.deadline(), None);
-        let health: Vec<Health> = own.published.services.iter().map(|service| service.health).collect();
-        assert_eq!(health, [Health::Up, Health::Down]);
-        assert_eq!(own.published.services[1].reason, "TTL expired: no health update for 1 s");
-        assert_eq!(own.publish(web, end), Ok(true), "it is up again");
-    }
+    use crate::membership::own_metadata::OwnMetadata;
 
     #[test]
     fn metadata_outside_the_limits_is_rejected() {

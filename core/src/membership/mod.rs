@@ -4,6 +4,8 @@
 
 mod absent;
 mod inactive;
+pub mod instance;
+pub(crate) mod instance_list;
 mod death_reports;
 pub(crate) mod detector;
 #[cfg_attr(not(semver_checks), doc(hidden))]
@@ -11,6 +13,7 @@ pub mod list;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod member;
 pub mod metadata;
+mod own_metadata;
 mod partners;
 mod redial;
 mod refused;
@@ -20,6 +23,7 @@ mod suspicion;
 pub(crate) use absent::DIAL_INTERVAL;
 pub(crate) use death_reports::Verdict;
 pub(crate) use inactive::Due;
+pub use instance::{Instance, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
 pub use member::{Member, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
@@ -35,7 +39,7 @@ use death_reports::Deaths;
 use detector::Detector;
 use inactive::DeadNodes;
 use list::{MEMBERS_MAX, News};
-use metadata::OwnMetadata;
+use own_metadata::OwnMetadata;
 use redial::Redials;
 use refused::Refused;
 
@@ -60,7 +64,7 @@ pub(crate) struct Membership {
 impl Membership {
     /// Creates the state for the node `own`, which already knows the members in `list`.
     pub(crate) fn new(mut own: Member, mut list: Members, now: Instant) -> Self {
-        let id = own.id.clone();
+        let (id, metadata) = (own.id.clone(), OwnMetadata::new(!own.is_client()));
         if let Some(before) = list.member(&id).filter(|before| before.standing() > own.standing()) {
             // Supersede the record of an earlier generation, which may say that this node is gone.
             own.incarnation = before.incarnation.next();
@@ -76,7 +80,7 @@ impl Membership {
             absent: Absent::default(),
             refused: Refused::default(),
             crash_detection: CrashDetection::default(),
-            metadata: OwnMetadata::default(),
+            metadata,
             name_claimed: None,
             surveyed: None,
         };

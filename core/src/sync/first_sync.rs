@@ -7,6 +7,7 @@
 //!    started therefore cannot confirm each other while a node with data is slow to respond.
 //! 3. Its store has no deficit. The first batch from each source sets a target: the source's causal context,
 //!    plus the source's own deficit. Matching a partial peer therefore never satisfies the target.
+//! 4. It has the service instances of the active members that its peers knew at the handshake.
 //!
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
@@ -98,6 +99,8 @@ pub(crate) struct Facts {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
     pub(crate) has_deficit: bool,
+    /// Whether the instances of an active member are known to be missing.
+    pub(crate) awaits_instances: bool,
     /// Number of writes that the store has seen.
     pub(crate) writes: u64,
 }
@@ -125,6 +128,9 @@ pub(crate) struct FirstSync {
     /// Set if the store had data after a comparison. Until then [`SyncState::Synced`] is provisional.
     is_confirmed: bool,
     sources: Vec<NodeId>,
+    /// Set if a peer runs a release that does not report which members have instances. The node then allows
+    /// [`ALONE_MIN`] for the member records to arrive.
+    pub(crate) has_released_peer: bool,
 }
 
 impl FirstSync {
@@ -147,6 +153,7 @@ impl FirstSync {
             has_synced_source: false,
             is_confirmed: false,
             sources: Vec::new(),
+            has_released_peer: false,
         }
     }
 
@@ -276,10 +283,20 @@ impl FirstSync {
                     if facts.is_joining || !facts.is_alone { FIRST_CONTACT_TIMEOUT } else { ALONE_MIN };
                 (Starting, self.started + wait, if facts.has_deficit { Incomplete } else { Synced })
             }
-            Some(at) if facts.has_deficit || self.awaits_synced_peer() || self.compared < needed => {
+            Some(at)
+                if facts.has_deficit
+                    || facts.awaits_instances
+                    || self.awaits_synced_peer()
+                    || self.compared < needed =>
+            {
                 (Syncing, at + self.timeout, Incomplete)
             }
-            Some(_) if self.has_synced_source && self.has_compared() && facts.writes > self.own_writes => {
+            Some(_)
+                if self.has_synced_source
+                    && self.has_compared()
+                    && facts.writes > self.own_writes
+                    && !self.has_released_peer =>
+            {
                 return (Synced, None);
             }
             Some(_) => (Syncing, self.started + ALONE_MIN, Synced),
@@ -292,7 +309,8 @@ impl FirstSync {
 mod tests {
     use super::*;
 
-    const JOINED: Facts = Facts { is_joining: false, is_alone: false, has_deficit: false, writes: 5 };
+    const JOINED: Facts =
+        Facts { is_joining: false, is_alone: false, has_deficit: false, awaits_instances: false, writes: 5 };
     const PARTIAL: Facts = Facts { has_deficit: true, ..JOINED };
     const FIRST: (Batch, Option<Progress>) =
         (Batch { is_first: true, is_progress: true }, Some(Progress { here: 1, there: 5 }));

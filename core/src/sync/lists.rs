@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 /// Target size of the member records in one frame, in bytes. The last record may exceed it. At 10 Mbit/s such
 /// a frame takes at most about 100 ms, so it does not delay other messages for long.
-const FRAME_BYTES: usize = 128 * 1024;
+pub(crate) const FRAME_BYTES: usize = 128 * 1024;
 
 /// Maximum number of member records accepted in one frame. This is twice the number that a node sends,
 /// because it budgets at least 256 bytes for each record.

@@ -6,12 +6,14 @@
 
 pub(crate) mod acks;
 pub(crate) mod first_sync;
+mod instances;
 pub(crate) mod lists;
 mod outbox;
 mod pending;
 mod repair;
 
 pub(crate) use first_sync::FirstSync;
+pub(crate) use instances::{InstanceLists, PendingInstances, has_list};
 pub(crate) use outbox::{Outbox, PendingDelta, PendingSummary};
 pub(crate) use pending::Pending;
 pub(crate) use repair::Repairs;

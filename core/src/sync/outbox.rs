@@ -4,10 +4,12 @@
 //! time. If a peer cannot be sent to, because its link is down or busy or the rate limit is reached, pending
 //! items are coalesced. Memory use therefore stays small, and the peer eventually receives current data.
 
+use super::PendingInstances;
 use super::lists::List;
 use crate::broadcast::{NEWS_MAX, ranges};
 use crate::config::Mode;
 use crate::id::NodeId;
+use crate::ordered::Map;
 use crate::state::{Part, State, WriteId};
 use crate::time::Instant;
 use crate::transport::limiter::Purpose;
@@ -61,6 +63,7 @@ pub(crate) struct Outbox<S: State> {
     pub(crate) members: BTreeMap<NodeId, Cause>,
     /// The next step of the member list comparison.
     pub(crate) list: Option<List>,
+    pub(crate) instances: PendingInstances,
     news: Option<News<S>>,
     /// The end of the peer's forwarding range for the records in `members`.
     pub(crate) members_until: Option<NodeId>,
@@ -86,6 +89,7 @@ impl<S: State> Default for Outbox<S> {
             delta: None,
             members: BTreeMap::new(),
             list: None,
+            instances: PendingInstances::default(),
             news: None,
             members_until: None,
             announce: Vec::new(),
@@ -131,7 +135,22 @@ impl<S: State> Outbox<S> {
     }
 
     /// Queues member records for broadcast. `until` has the same meaning as in `push`.
-    pub(crate) fn queue_members(&mut self, ids: &[NodeId], until: Option<(&NodeId, &NodeId)>) {
+    ///
+    /// `patchable` contains the members of which only the instance list has changed, each with its previous
+    /// version. A patch can replace their record, unless the record is already pending.
+    pub(crate) fn queue_members(
+        &mut self,
+        ids: &[NodeId],
+        patchable: &Map<NodeId, u64>,
+        until: Option<(&NodeId, &NodeId)>,
+    ) {
+        for id in ids {
+            match patchable.get(id) {
+                Some(_) if self.members.contains_key(id) => None,
+                Some(since) => self.instances.broadcasts.insert(id.clone(), *since),
+                None => self.instances.broadcasts.remove(id),
+            };
+        }
         self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
         if let Some((peer, until)) = until {
             let waiting = self.members_until.take().unwrap_or_else(|| until.clone());
@@ -219,5 +238,6 @@ impl<S: State> Outbox<S> {
             || self.digest.is_some()
             || (self.delta.is_some() && !self.has_batch())
             || self.list.is_some()
+            || self.instances.has_exchange()
     }
 }

@@ -1,5 +1,6 @@
 //! The messages that nodes exchange, and the causes for sending them.
 
+use super::instances::InstanceSync;
 use crate::base::record::{self, Record};
 use crate::config::Mode;
 use crate::hash::StateHash;
@@ -41,6 +42,10 @@ pub(crate) const ORIGINS: u64 = 32;
 
 /// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_request`.
 pub(crate) const ACKS: u64 = 64;
+
+/// Feature bit in a [`Hello`]: the sender understands [`InstanceSync`]. A node sets it only if it knows an
+/// instance list, because the bit makes the handshake longer. [`InstanceSync::asks`] covers the other links.
+pub(crate) const INSTANCES: u64 = 128;
 
 /// Maximum number of hashes in the `writers` list of an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
@@ -124,6 +129,9 @@ pub(crate) struct Extensions {
     /// The writes of the receiver that the sender has.
     #[serde(default)]
     pub(crate) ack: Option<Prefix>,
+    /// Replicates instance lists. Set on `Members` messages.
+    #[serde(default)]
+    pub(crate) instances: Option<Record<InstanceSync>>,
 }
 
 /// The writes of one node from the first up to a sequence number.

@@ -6,6 +6,7 @@
 
 mod close;
 mod codec;
+mod instances;
 mod message;
 
 pub use close::{CloseCode, Refusal};
@@ -13,7 +14,10 @@ pub use codec::Codec;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
-pub(crate) use message::{ACKS, Extensions, MergeReport, ORIGIN_MAX, ORIGINS, Origin, Prefix, SyncFlag};
+pub(crate) use instances::{InstanceSync, ListVersion};
+pub(crate) use message::{
+    ACKS, Extensions, INSTANCES, MergeReport, ORIGIN_MAX, ORIGINS, Origin, Prefix, SyncFlag,
+};
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use message::{

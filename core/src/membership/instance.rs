@@ -1,0 +1,273 @@
+//! A service instance: a [`Service`] with an ID, so that one member can offer a service several times.
+
+use super::member::Status;
+use super::metadata::{self, Health, InvalidMetadata, Service, TEXT_BYTES_MAX, TTL_MS_MAX, Tags};
+use crate::base::record;
+use alloc::borrow::ToOwned;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// Maximum number of instances of one member.
+pub const INSTANCES_MAX: usize = 1_024;
+
+/// Maximum size of one instance, in bytes.
+pub const INSTANCE_BYTES_MAX: usize = 16 * 1024;
+
+/// Maximum total size of one member's instances, in bytes. They are sent to a joining node in one frame.
+pub const INSTANCES_BYTES_MAX: usize = 1024 * 1024;
+
+/// Maximum number of labels of one instance.
+pub const LABELS_MAX: usize = 128;
+
+/// Maximum length of a label, in bytes. A Traefik rule that lists many hosts needs several hundred.
+pub const LABEL_BYTES_MAX: usize = 1_024;
+
+/// Maximum number of tags of one instance. This limit and the next two are Consul's limits for `Meta`.
+pub const INSTANCE_TAGS_MAX: usize = 64;
+
+/// Maximum length of the name of an instance's tag, in bytes.
+pub const TAG_NAME_BYTES_MAX: usize = 128;
+
+/// Maximum length of the value of an instance's tag, in bytes.
+pub const TAG_VALUE_BYTES_MAX: usize = 512;
+
+/// Size charged for each label and tag in addition to its text, so that empty ones also count.
+const ITEM_BYTES: usize = 16;
+
+/// One instance of a service on a member.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "Encoded", try_from = "Encoded")]
+pub struct Instance {
+    /// Identifies the instance on its member. Defaults to the name of the service.
+    pub id: String,
+    /// The name, health, address and tags. An instance may have more and longer tags than
+    /// [`Service::check`] allows.
+    pub service: Service,
+    /// Free-text labels in the order in which they were given, or `None` if no list was given. Consul calls
+    /// them tags.
+    pub labels: Option<Vec<String>>,
+    /// The weights for load balancing.
+    pub weights: Option<Weights>,
+    /// The description of the check that renews the TTL.
+    pub check: Option<TtlCheck>,
+    /// The reason for maintenance. While it is set, the instance is reported as down.
+    pub maintenance: Option<String>,
+    /// Whether a node with a data directory registers the instance again after a restart.
+    pub persist: bool,
+}
+
+/// The share of requests that an instance should receive, relative to other instances.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Weights {
+    /// The weight while the instance is up.
+    pub passing: u32,
+    /// The weight while the instance is degraded.
+    pub warning: u32,
+}
+
+impl Weights {
+    /// Creates the weights for an instance that is up and for one that is degraded.
+    pub fn new(passing: u32, warning: u32) -> Self {
+        Self { passing, warning }
+    }
+}
+
+impl Default for Weights {
+    fn default() -> Self {
+        Self::new(1, 1)
+    }
+}
+
+/// Describes the check through which an application reports its health. The TTL is [`Service::ttl_ms`].
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TtlCheck {
+    /// Identifies the check on its member.
+    pub id: String,
+    /// The display name. May be empty.
+    pub name: String,
+    /// Notes for operators. May be empty.
+    pub notes: String,
+    /// How long the instance's own health may be down before it is deregistered, in milliseconds. `None`
+    /// means indefinitely.
+    pub deregister_after_ms: Option<u64>,
+}
+
+impl TtlCheck {
+    /// Creates a check that has only an ID.
+    pub fn new(id: &str) -> Self {
+        Self { id: id.to_owned(), ..Self::default() }
+    }
+
+    fn check(&self) -> Result<(), InvalidMetadata> {
+        // The default ID is `service:` followed by the instance's ID, so it needs more room than that ID.
+        if self.id.is_empty() || !metadata::is_text(&self.id, 2 * TEXT_BYTES_MAX) {
+            return Err(InvalidMetadata::CheckId);
+        }
+        metadata::check_text("a check's name", &self.name)?;
+        metadata::check_text("a check's notes", &self.notes)?;
+        match self.deregister_after_ms {
+            Some(after) if !(1..=TTL_MS_MAX).contains(&after) => Err(InvalidMetadata::DeregisterAfter),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Instance {
+    /// Creates an instance whose ID is the name of the service.
+    pub fn new(service: Service) -> Self {
+        let id = service.name.clone();
+        Self { id, service, labels: None, weights: None, check: None, maintenance: None, persist: false }
+    }
+
+    /// Returns this instance with the given ID.
+    #[must_use]
+    pub fn with_id(self, id: &str) -> Self {
+        Self { id: id.to_owned(), ..self }
+    }
+
+    /// Checks the instance against all limits.
+    pub fn check(&self) -> Result<(), InvalidMetadata> {
+        self.service.check_without_tags()?;
+        // IDs are used in URL paths, and clients and proxies normalise these segments away.
+        if matches!(self.id.as_str(), "" | "." | "..") || !metadata::is_text(&self.id, TEXT_BYTES_MAX) {
+            return Err(InvalidMetadata::Id);
+        }
+        let is_tag = |(name, value): (&String, &String)| {
+            metadata::is_name(name, TAG_NAME_BYTES_MAX) && metadata::is_text(value, TAG_VALUE_BYTES_MAX)
+        };
+        if self.service.tags.len() > INSTANCE_TAGS_MAX || !self.service.tags.iter().all(is_tag) {
+            return Err(InvalidMetadata::InstanceTags);
+        }
+        let labels = self.labels.as_deref().unwrap_or_default();
+        if labels.len() > LABELS_MAX || !labels.iter().all(|label| metadata::is_text(label, LABEL_BYTES_MAX))
+        {
+            return Err(InvalidMetadata::Labels);
+        }
+        self.check.as_ref().map_or(Ok(()), TtlCheck::check)?;
+        metadata::check_text("a maintenance reason", self.maintenance.as_deref().unwrap_or_default())?;
+        if self.bytes() > INSTANCE_BYTES_MAX { Err(InvalidMetadata::InstanceTooLarge) } else { Ok(()) }
+    }
+
+    /// Returns the reason why the instance counts as down regardless of its own health, if there is one.
+    /// `status` is the status of its member.
+    pub fn held_down(&self, status: Status) -> Option<&str> {
+        match status {
+            Status::Down => Some("its node is down"),
+            Status::Leaving => Some("its node is leaving"),
+            Status::Left => Some("its node has left"),
+            Status::Joining | Status::Alive | Status::Suspect => self
+                .maintenance
+                .as_deref()
+                .map(|reason| if reason.is_empty() { "maintenance" } else { reason }),
+        }
+    }
+
+    /// Returns the service with the health that other nodes report for it.
+    pub(crate) fn effective(&self, status: Status) -> Service {
+        match self.held_down(status) {
+            Some(reason) => self.service.clone().with_health(Health::Down, reason),
+            None => self.service.clone(),
+        }
+    }
+
+    /// Returns `true` if a [`Service`] in the member record can represent the instance completely.
+    pub(crate) fn is_plain(&self) -> bool {
+        let Self { id, service, labels: None, weights: None, check: None, maintenance: None, persist: false } =
+            self
+        else {
+            return false;
+        };
+        *id == service.name && service.check().is_ok()
+    }
+
+    /// Returns the size that counts towards the limits. Both reasons count with their maximum length, so that
+    /// a change of health never exceeds a limit.
+    pub(crate) fn bytes(&self) -> usize {
+        let Service { name, address, tags, .. } = &self.service;
+        let labels = self.labels.iter().flatten().map(|label| ITEM_BYTES + label.len());
+        let tags = tags.iter().map(|(name, value)| ITEM_BYTES + name.len() + value.len());
+        let check =
+            self.check.as_ref().map_or(0, |check| check.id.len() + check.name.len() + check.notes.len());
+        let texts = self.id.len() + name.len() + address.as_ref().map_or(0, String::len) + check;
+        2 * TEXT_BYTES_MAX + texts + labels.chain(tags).sum::<usize>()
+    }
+}
+
+impl From<Service> for Instance {
+    fn from(service: Service) -> Self {
+        Self::new(service)
+    }
+}
+
+/// The serialised form of an [`Instance`], on the wire and in the data directory.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Encoded {
+    id: String,
+    name: String,
+    health: Health,
+    reason: String,
+    address: Option<String>,
+    port: Option<u16>,
+    #[serde(deserialize_with = "read_tags")]
+    tags: Tags,
+    ttl_ms: Option<u64>,
+    labels: Option<Labels>,
+    weights: Option<Weights>,
+    check: Option<record::Record<TtlCheck>>,
+    maintenance: Option<String>,
+    persist: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Labels(#[serde(deserialize_with = "record::bounded::<LABELS_MAX, _, _>")] Vec<String>);
+
+fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
+    metadata::read_tags_upto(d, INSTANCE_TAGS_MAX, InvalidMetadata::InstanceTags)
+}
+
+impl From<Instance> for Encoded {
+    fn from(instance: Instance) -> Self {
+        let Instance { id, service, labels, weights, check, maintenance, persist } = instance;
+        let Service { name, health, reason, address, port, tags, ttl_ms } = service;
+        let (labels, check) = (labels.map(Labels), check.map(record::Record));
+        Self {
+            id,
+            name,
+            health,
+            reason,
+            address,
+            port,
+            tags,
+            ttl_ms,
+            labels,
+            weights,
+            check,
+            maintenance,
+            persist,
+        }
+    }
+}
+
+impl TryFrom<Encoded> for Instance {
+    type Error = InvalidMetadata;
+
+    fn try_from(encoded: Encoded) -> Result<Self, InvalidMetadata> {
+        let Encoded { id, name, health, reason, address, port, tags, ttl_ms, .. } = encoded;
+        let instance = Self {
+            id,
+            service: Service { name, health, reason, address, port, tags, ttl_ms },
+            labels: encoded.labels.map(|labels| labels.0),
+            weights: encoded.weights,
+            check: encoded.check.map(|check| check.0),
+            maintenance: encoded.maintenance,
+            persist: encoded.persist,
+        };
+        instance.check().map(|()| instance)
+    }
+}

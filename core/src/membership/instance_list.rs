@@ -1,0 +1,279 @@
+//! The versioned list of one member's instances, and the patches that replicate it.
+//!
+//! A member record has room for a few [`Service`]s, and is always sent whole. A member whose instances do not
+//! fit publishes a list instead. Its record then contains a [summary](summarize) for nodes that do not know
+//! lists, and has a [marked](is_listed) version. Only the member writes its list, so versions are totally
+//! ordered.
+
+use super::instance::{INSTANCES_BYTES_MAX, INSTANCES_MAX, Instance};
+use super::member::Status;
+use super::metadata::{self, Health, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Service, Tags};
+use crate::base::record::{self, Record};
+use crate::hash;
+use crate::id::{Generation, NodeId};
+use crate::ordered::Map;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// The lowest marked version. A node that counts its changes from 1 never reaches it.
+const MARKED_MIN: u64 = 1 << 32;
+
+/// The distance between marked versions. It leaves two billion versions below the limit of `AHEAD_MAX`. A node
+/// that is downgraded counts on from its last version in steps of 1, so its versions are not marked.
+const MARKED_STEP: u64 = 1 << 12;
+
+/// Number of removed IDs that a list remembers. A peer that has missed more removals receives the whole list.
+const REMOVED_MAX: usize = 64;
+
+/// Maximum [size](Patch::bytes) of the changes in a patch.
+pub(crate) const PATCH_BYTES_MAX: usize = INSTANCES_BYTES_MAX + REMOVED_MAX * CHANGE_BYTES;
+
+/// Size charged for a change that contains only an ID and a reason.
+const CHANGE_BYTES: usize = 2 * metadata::TEXT_BYTES_MAX;
+
+/// Instances by ID.
+pub(crate) type Instances = Map<String, Arc<Instance>>;
+
+/// Returns `true` if metadata with this version summarises a list.
+///
+/// The mark is part of the version because released nodes drop unknown fields when they relay a record.
+pub(crate) fn is_listed(version: u64) -> bool {
+    version >= MARKED_MIN && version.is_multiple_of(MARKED_STEP)
+}
+
+/// Returns the first version after `version` that is marked if `listed` is set, and unmarked otherwise.
+pub(crate) fn next_version(version: u64, listed: bool) -> u64 {
+    match version + 1 {
+        next if listed => next.max(MARKED_MIN).next_multiple_of(MARKED_STEP),
+        next => next + u64::from(is_listed(next)),
+    }
+}
+
+/// Returns the services for the record of a member with these tags and instances, which are sorted by ID.
+///
+/// Each service is represented by its healthiest instance. If space is short, tags and reasons are omitted
+/// before services are. Every node derives the record from the list, so this function is part of the protocol.
+pub(crate) fn summarize<'a>(tags: &Tags, instances: impl Iterator<Item = &'a Instance>) -> Arc<[Service]> {
+    let rank = |instance: &Instance| (instance.maintenance.is_some(), instance.service.health);
+    let mut best: Map<&str, &Instance> = Map::new();
+    for instance in instances {
+        let chosen = best.or_insert_with(&instance.service.name, || instance);
+        if rank(instance) < rank(chosen) {
+            *chosen = instance;
+        }
+    }
+    let mut room = METADATA_BYTES_MAX.saturating_sub(metadata::bytes_of(tags));
+    let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();
+    let fitting = best.values().filter(|Instance { service, .. }| {
+        take(service.name.len() + service.address.as_ref().map_or(0, String::len))
+    });
+    let mut services: Vec<Service> =
+        fitting.take(SERVICES_MAX).map(|instance| instance.effective(Status::Alive)).collect();
+    for service in &mut services {
+        if metadata::check_tags(&service.tags).is_err() || !take(metadata::bytes_of(&service.tags)) {
+            service.tags.clear();
+        }
+    }
+    for service in &mut services {
+        if !take(service.reason.len()) {
+            service.reason.clear();
+        }
+    }
+    services.into()
+}
+
+/// The instances and tags that one generation of a member has published.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct InstanceList {
+    pub(crate) generation: Generation,
+    /// The version of the member's metadata to which this list corresponds, or 0 if that is unknown.
+    pub(crate) version: u64,
+    /// The oldest version from which a patch can be computed.
+    floor: u64,
+    tags: Arc<Tags>,
+    tags_version: u64,
+    entries: Map<String, Entry>,
+    /// The IDs that were removed after `floor`, each with the version that removed it, oldest first.
+    removed: Vec<(u64, String)>,
+}
+
+/// An instance, with upper bounds on the versions in which it changed.
+#[derive(Debug, Clone)]
+struct Entry {
+    instance: Arc<Instance>,
+    changed: u64,
+    /// The last change of anything but the health and its reason.
+    defined: u64,
+}
+
+/// The changes that bring a member's list from the version `since`, or any later one, to `version`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Patch {
+    pub(crate) node: NodeId,
+    pub(crate) generation: Generation,
+    /// 0 if the patch contains the whole list.
+    pub(crate) since: u64,
+    pub(crate) version: u64,
+    /// The `checksum` of the resulting list.
+    checksum: u32,
+    #[serde(deserialize_with = "read_changes")]
+    changes: Vec<Change>,
+    /// The member's tags, if they have changed.
+    #[serde(default)]
+    tags: Option<MemberTags>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct MemberTags(#[serde(deserialize_with = "metadata::read_tags")] Tags);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Change {
+    Put(Record<Arc<Instance>>),
+    Health { id: String, health: Health, reason: String },
+    Remove(String),
+}
+
+impl Change {
+    fn health(Instance { id, service, .. }: &Instance) -> Self {
+        Self::Health { id: id.clone(), health: service.health, reason: service.reason.clone() }
+    }
+
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Put(Record(instance)) => instance.bytes(),
+            Self::Health { id, reason, .. } => CHANGE_BYTES.max(id.len() + reason.len()),
+            Self::Remove(id) => CHANGE_BYTES.max(id.len()),
+        }
+    }
+}
+
+fn read_changes<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Change>, D::Error> {
+    record::upto(d, PATCH_BYTES_MAX, Change::bytes)
+}
+
+impl Patch {
+    /// Returns the size that counts towards the limits of a frame.
+    pub(crate) fn bytes(&self) -> usize {
+        let tags = self.tags.as_ref().map_or(0, |tags| metadata::bytes_of(&tags.0) + 64 * tags.0.len());
+        CHANGE_BYTES + tags + self.changes.iter().map(Change::bytes).sum::<usize>()
+    }
+}
+
+impl InstanceList {
+    /// Returns the instances, sorted by ID.
+    pub(crate) fn instances(&self) -> impl Iterator<Item = &Arc<Instance>> {
+        self.entries.values().map(|entry| &entry.instance)
+    }
+
+    /// Returns the metadata of the member's record at this list's version.
+    pub(crate) fn metadata(&self) -> Metadata {
+        let services = summarize(&self.tags, self.instances().map(|instance| &**instance));
+        Metadata { version: self.version, generation: self.generation, tags: self.tags.clone(), services }
+    }
+
+    /// Returns the patch that gives the list these tags and instances in its next version.
+    pub(crate) fn diff(&self, node: &NodeId, next: &Metadata, instances: &Instances) -> Patch {
+        let removed = self.instances().filter(|old| !instances.contains_key(&old.id));
+        let changed = instances.values().filter_map(|new| match self.entries.get(&new.id) {
+            Some(old) if old.instance == *new => None,
+            Some(old) if differs_only_in_health(&old.instance, new) => Some(Change::health(new)),
+            _ => Some(Change::Put(Record(new.clone()))),
+        });
+        Patch {
+            node: node.clone(),
+            generation: next.generation,
+            since: self.version,
+            version: next.version,
+            checksum: checksum(instances.values()),
+            changes: removed.map(|old| Change::Remove(old.id.clone())).chain(changed).collect(),
+            tags: (next.tags != self.tags).then(|| MemberTags((*next.tags).clone())),
+        }
+    }
+
+    /// Returns `true` if the list knows all changes after the version `since`.
+    pub(crate) fn reaches_back_to(&self, since: u64) -> bool {
+        since >= self.floor
+    }
+
+    /// Returns the patch for a peer whose list has at least the version `since`.
+    pub(crate) fn patch(&self, node: &NodeId, since: u64) -> Patch {
+        let since = if self.reaches_back_to(since) { since } else { 0 };
+        let removed = self.removed.iter().filter(|(version, _)| since != 0 && *version > since);
+        let changed = self.entries.values().filter(|entry| entry.changed > since).map(|entry| {
+            let Entry { instance, defined, .. } = entry;
+            if *defined > since { Change::Put(Record(instance.clone())) } else { Change::health(instance) }
+        });
+        Patch {
+            node: node.clone(),
+            generation: self.generation,
+            since,
+            version: self.version,
+            checksum: checksum(self.instances()),
+            changes: removed.map(|(_, id)| Change::Remove(id.clone())).chain(changed).collect(),
+            tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
+        }
+    }
+
+    /// Applies a patch whose `since` is at most this list's version. Returns `None` if the patch is
+    /// inconsistent with the list, or if the result exceeds a limit.
+    ///
+    /// Everything that the patch mentions counts as changed, even if this list already has that value. A peer
+    /// may have a version that this list skipped, in which the value was different.
+    pub(crate) fn patched(&self, patch: &Patch) -> Option<Self> {
+        let Patch { generation, version, .. } = *patch;
+        let mut next =
+            if patch.since == 0 { Self { floor: version, ..Self::default() } } else { self.clone() };
+        (next.generation, next.version) = (generation, version);
+        for change in &patch.changes {
+            match change {
+                Change::Put(Record(instance)) => {
+                    let entry = Entry { instance: instance.clone(), changed: version, defined: version };
+                    next.entries.insert(instance.id.clone(), entry);
+                }
+                Change::Health { id, health, reason } => {
+                    metadata::check_text("a reason", reason).ok()?;
+                    let entry = next.entries.get_mut(id)?;
+                    let service = &mut Arc::make_mut(&mut entry.instance).service;
+                    (service.health, service.reason, entry.changed) = (*health, reason.clone(), version);
+                }
+                Change::Remove(id) => {
+                    metadata::check_text("an ID", id).ok()?;
+                    next.entries.remove(id);
+                    next.removed.push((version, id.clone()));
+                }
+            }
+        }
+        let forgotten = next.removed.drain(..next.removed.len().saturating_sub(REMOVED_MAX));
+        next.floor = forgotten.map(|(version, _)| version).fold(next.floor, u64::max);
+        if let Some(MemberTags(tags)) = &patch.tags {
+            (next.tags, next.tags_version) = (Arc::new(tags.clone()), version);
+        }
+        let is_valid = checksum(next.instances()) == patch.checksum
+            && next.entries.len() <= INSTANCES_MAX
+            && next.instances().map(|instance| instance.bytes()).sum::<usize>() <= INSTANCES_BYTES_MAX
+            && Metadata { tags: next.tags.clone(), ..Metadata::default() }.check().is_ok();
+        is_valid.then_some(next)
+    }
+}
+
+/// Returns a hash of the fields that decide where requests go.
+///
+/// A node that is restored from a snapshot can reuse a version for a different list. Its next patch then fails
+/// this check at its peers. Later versions cannot add fields to the hash, because older nodes drop those.
+fn checksum<'a>(instances: impl Iterator<Item = &'a Arc<Instance>>) -> u32 {
+    let hashes = instances.map(|instance| {
+        let Service { name, health, address, port, .. } = &instance.service;
+        let texts = [name.as_str(), address.as_deref().unwrap_or_default()].map(|text| hash::part(text, &[]));
+        let (port, is_held) = (port.unwrap_or_default().into(), instance.maintenance.is_some().into());
+        hash::part(&instance.id, &[texts[0], texts[1], *health as u64, port, is_held])
+    });
+    hashes.fold(0, |all, hash| all ^ hash as u32)
+}
+
+fn differs_only_in_health(old: &Instance, new: &Instance) -> bool {
+    let service = old.service.clone().with_health(new.service.health, &new.service.reason);
+    Instance { service, ..old.clone() } == *new
+}

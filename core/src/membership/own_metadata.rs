@@ -1,0 +1,227 @@
+//! This node's own tags and instances, their timers, and the metadata that it publishes for them.
+
+use super::instance::{INSTANCES_BYTES_MAX, INSTANCES_MAX, Instance};
+use super::instance_list::{self, Instances};
+use super::metadata::{Health, InvalidMetadata, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Tags};
+use crate::id::Generation;
+use crate::ordered::Map;
+use crate::time::{Duration, Instant};
+use alloc::borrow::ToOwned;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+/// This node's tags and instances.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OwnMetadata {
+    version: u64,
+    tags: Arc<Tags>,
+    instances: Instances,
+    /// When the health of each instance with a TTL expires.
+    expiries: Map<String, Instant>,
+    /// When each instance whose health is down is deregistered, if its check requests that.
+    removals: Map<String, Instant>,
+    /// Whether this node may publish an instance list. A client node is limited to its member record.
+    may_list: bool,
+    /// Whether this node publishes an instance list. Once it does, it continues until it restarts.
+    is_listed: bool,
+}
+
+impl OwnMetadata {
+    pub(crate) fn new(may_list: bool) -> Self {
+        Self { may_list, ..Self::default() }
+    }
+
+    pub(crate) fn instances(&self) -> &Instances {
+        &self.instances
+    }
+
+    pub(crate) fn instance(&self, id: &str) -> Option<&Instance> {
+        self.instances.get(&id.to_owned()).map(|instance| &**instance)
+    }
+
+    /// Replaces the tags. Returns `true` if they changed.
+    pub(crate) fn set_tags(&mut self, tags: Tags) -> Result<bool, InvalidMetadata> {
+        if *self.tags == tags {
+            return Ok(false);
+        }
+        let alone = Metadata { tags: tags.into(), ..Metadata::default() };
+        alone.check()?;
+        if !self.may_list {
+            check_record(&alone.tags, self.instances.values().map(|instance| &**instance))?;
+        }
+        self.tags = alone.tags;
+        Ok(true)
+    }
+
+    /// Adds or replaces an instance and restarts its TTL. Returns `true` if the instance changed.
+    pub(crate) fn register(&mut self, instance: Instance, now: Instant) -> Result<bool, InvalidMetadata> {
+        let (id, ttl) = (instance.id.clone(), instance.service.ttl_ms);
+        let is_change = self.update(instance, now)?;
+        match ttl {
+            Some(ttl) => self.expiries.insert(id, now + Duration::from_millis(ttl)),
+            None => self.expiries.remove(&id),
+        };
+        Ok(is_change)
+    }
+
+    /// Like `register`, but leaves the TTL running.
+    pub(crate) fn update(&mut self, instance: Instance, now: Instant) -> Result<bool, InvalidMetadata> {
+        let is_change = self.instance(&instance.id) != Some(&instance);
+        if is_change {
+            self.check(&instance)?;
+            self.store(instance, now);
+        }
+        Ok(is_change)
+    }
+
+    /// Removes an instance. Returns `false` if there is none with that ID.
+    pub(crate) fn withdraw(&mut self, id: &str) -> bool {
+        let id = id.to_owned();
+        self.expiries.remove(&id);
+        self.removals.remove(&id);
+        self.instances.remove(&id).is_some()
+    }
+
+    /// Returns when the next TTL expires or the next instance is deregistered.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.expiries.values().chain(self.removals.values()).min().copied()
+    }
+
+    /// Marks the instances whose TTL has expired as down, and removes those that have been down for too long.
+    /// Returns `true` if there were any.
+    pub(crate) fn expire(&mut self, now: Instant) -> bool {
+        let due = |timers: &Map<String, Instant>| -> Vec<String> {
+            timers.iter().filter(|(_, at)| now >= **at).map(|(id, _)| id.clone()).collect()
+        };
+        let (expired, removed) = (due(&self.expiries), due(&self.removals));
+        for id in &expired {
+            self.expiries.remove(id);
+            let mut instance = Instance::clone(&self.instances[id]);
+            let ttl = Duration::from_millis(instance.service.ttl_ms.unwrap_or_default());
+            instance.service.health = Health::Down;
+            instance.service.reason = alloc::format!("TTL expired: no health update for {ttl}");
+            self.store(instance, now);
+        }
+        for id in &removed {
+            self.withdraw(id);
+        }
+        !(expired.is_empty() && removed.is_empty())
+    }
+
+    /// Increases the version and returns the metadata for this node's record.
+    pub(crate) fn next(&mut self, generation: Generation) -> Metadata {
+        let instances = || self.instances.values().map(|instance| &**instance);
+        self.is_listed = self.is_listed || (self.may_list && check_record(&self.tags, instances()).is_err());
+        self.version = instance_list::next_version(self.version, self.is_listed);
+        let services = instance_list::summarize(&self.tags, instances());
+        Metadata { version: self.version, generation, tags: self.tags.clone(), services }
+    }
+
+    /// Ensures that the next version is greater than `version`, which an earlier generation of this node
+    /// published.
+    pub(crate) fn advance_past(&mut self, version: u64) {
+        self.version = self.version.max(version);
+    }
+
+    /// Checks an instance, and the limits that apply to it together with the others.
+    fn check(&self, instance: &Instance) -> Result<(), InvalidMetadata> {
+        instance.check()?;
+        let others = || self.instances.values().map(|other| &**other).filter(|other| other.id != instance.id);
+        if !self.may_list {
+            return check_record(&self.tags, others().chain([instance]));
+        }
+        if let Some(check) = &instance.check
+            && others().filter_map(|other| other.check.as_ref()).any(|other| other.id == check.id)
+        {
+            return Err(InvalidMetadata::DuplicateCheck);
+        }
+        let bytes: usize = others().chain([instance]).map(Instance::bytes).sum();
+        if others().count() >= INSTANCES_MAX || bytes > INSTANCES_BYTES_MAX {
+            return Err(InvalidMetadata::TooManyInstances);
+        }
+        Ok(())
+    }
+
+    fn store(&mut self, instance: Instance, now: Instant) {
+        let removal_delay = |instance: &Instance| {
+            instance.check.as_ref()?.deregister_after_ms.filter(|_| instance.service.health == Health::Down)
+        };
+        let (id, delay) = (instance.id.clone(), removal_delay(&instance));
+        // Further failures do not postpone the removal.
+        if delay != self.instance(&id).and_then(removal_delay) {
+            match delay {
+                Some(delay) => self.removals.insert(id.clone(), now + Duration::from_millis(delay)),
+                None => self.removals.remove(&id),
+            };
+        }
+        self.instances.insert(id, Arc::new(instance));
+    }
+}
+
+/// Checks that a member record can represent these tags and instances completely.
+fn check_record<'a>(
+    tags: &Tags,
+    instances: impl Iterator<Item = &'a Instance>,
+) -> Result<(), InvalidMetadata> {
+    let mut bytes = super::metadata::bytes_of(tags);
+    for (count, instance) in instances.enumerate() {
+        if count >= SERVICES_MAX {
+            return Err(InvalidMetadata::TooManyServices);
+        }
+        if !instance.is_plain() {
+            return Err(InvalidMetadata::ClientInstance);
+        }
+        bytes += instance.service.bytes();
+    }
+    if bytes > METADATA_BYTES_MAX { Err(InvalidMetadata::TooLarge) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::membership::metadata::Service;
+
+    const NOW: Instant = Instant::from_micros(1_000_000);
+
+    fn names(own: &OwnMetadata) -> Vec<&str> {
+        own.instances.keys().map(String::as_str).collect()
+    }
+
+    #[test]
+    fn services_are_sorted_and_republishing_is_not_a_change() {
+        let mut own = OwnMetadata::default();
+        for name in ["web", "api"] {
+            assert_eq!(own.register(Service::new(name).into(), NOW), Ok(true));
+        }
+        assert_eq!(names(&own), ["api", "web"]);
+        assert_eq!(own.register(Service::new("web").into(), NOW), Ok(false));
+        assert_eq!(own.register(Service::new("web").with_health(Health::Down, "why").into(), NOW), Ok(true));
+        assert!(!own.withdraw("db"));
+        assert!(own.withdraw("api"));
+        for n in 1..SERVICES_MAX {
+            assert_eq!(own.register(Service::new(&alloc::format!("s{n}")).into(), NOW), Ok(true));
+        }
+        assert_eq!(own.register(Service::new("more").into(), NOW), Err(InvalidMetadata::TooManyServices));
+        assert_eq!(own.instances.len(), SERVICES_MAX, "nothing changed");
+    }
+
+    #[test]
+    fn health_expires_unless_its_ttl_is_renewed() {
+        let mut own = OwnMetadata::default();
+        let web = Service { ttl_ms: Some(1_000), ..Service::new("web") };
+        own.register(web.clone().into(), NOW).expect("valid");
+        own.register(Service::new("api").into(), NOW).expect("valid");
+        let later = NOW + Duration::from_millis(900);
+        assert_eq!(own.register(web.clone().into(), later), Ok(false), "a renewal is not a change");
+        assert!(!own.expire(NOW + Duration::from_millis(1_000)));
+        let end = own.deadline().expect("the service has a TTL");
+        assert_eq!(end, later + Duration::from_secs(1));
+        assert!(own.expire(end));
+        assert_eq!(own.deadline(), None);
+        let health: Vec<Health> = own.instances.values().map(|it| it.service.health).collect();
+        assert_eq!(health, [Health::Up, Health::Down]);
+        assert_eq!(own.instances[&"web".to_owned()].service.reason, "TTL expired: no health update for 1 s");
+        assert_eq!(own.register(web.into(), end), Ok(true), "it is up again");
+    }
+}
