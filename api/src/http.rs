@@ -330,7 +330,7 @@ pub struct ServiceView {
     pub name: String,
     /// `up`, `degraded` or `down`, as published by the member. A service is also `down` if its member is
     /// down.
-    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    #[cfg_attr(feature = "openapi", schema(schema_with = crate::instances::schema::health))]
     pub health: Health,
     /// Explanation of the health status. Empty if none was given.
     pub reason: String,
@@ -362,7 +362,7 @@ pub struct ServiceBody {
     pub name: String,
     /// `up` (the default), `degraded` or `down`.
     #[serde(default)]
-    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[cfg_attr(feature = "openapi", schema(schema_with = crate::instances::schema::health))]
     pub health: Health,
     /// Explanation of the health status, at most 256 bytes.
     #[serde(default)]

@@ -9,6 +9,7 @@ pub mod http;
 pub mod cluster;
 mod extension;
 pub mod incidents;
+mod instances;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
 pub mod role;
@@ -29,6 +30,7 @@ pub use http::{
     SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
 pub use incidents::{IncidentList, IncidentView};
+pub use instances::{Catalog, InstanceBody, InstanceList, InstanceView, ReportedHealth};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,

@@ -130,7 +130,7 @@ pub struct Disk<M: Medium> {
     /// The open state file. `None` after an error, because redb must then reopen the file. This field is
     /// declared before `medium`, so that the file is closed before the directory lock is released.
     file: Option<File>,
-    medium: M,
+    pub(crate) medium: M,
     owner: Owner,
     /// `true` once the file contains a commit.
     has_commit: bool,

@@ -21,7 +21,7 @@ const RESERVE_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 #[doc(alias = "directory")]
 pub struct Folder {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     /// Device and inode number of the state file when it was last opened. Used to detect that the file was
     /// replaced.
     opened: Cell<Option<(u64, u64)>>,

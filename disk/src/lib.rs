@@ -12,6 +12,7 @@
 //! other locations, such as a simulated disk, implement [`Medium`]. This crate starts no threads and reads no
 //! clock. The caller decides when to commit.
 
+mod directory;
 mod disk;
 mod file;
 mod folder;

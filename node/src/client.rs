@@ -14,7 +14,7 @@ use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
-use rumormill_api::{Problem, Role, WatchEvent};
+use rumormill_api::{InstanceBody, InstanceList, InstanceView, Problem, Role, WatchEvent};
 use rumormill_core::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -292,6 +292,39 @@ impl Client {
     /// See [`ClientError`].
     pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
+    }
+
+    /// Returns the service instances of all members (`GET /api/v1/services`).
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn instances(&self) -> Result<Vec<InstanceView>, ClientError> {
+        Ok(self.get::<InstanceList>("services").await?.instances)
+    }
+
+    /// Registers an instance on the node, or replaces the one with the same ID (`POST /api/v1/services`).
+    ///
+    /// # Errors
+    /// See [`ClientError`]. Releases before 0.2.0 reject `id`, `labels` and `persist`.
+    pub async fn register(&self, instance: &InstanceBody) -> Result<InstanceList, ClientError> {
+        self.send(Method::POST, "services", Some(instance)).await
+    }
+
+    /// Removes an instance from the node (`DELETE /api/v1/services/{id}`).
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn deregister(&self, id: &str) -> Result<InstanceList, ClientError> {
+        self.send(Method::DELETE, &format!("services/{}", query_value(id)), None::<&()>).await
+    }
+
+    /// Watches the members and their instances (`GET /api/v1/watch/cluster`). Read each event as a
+    /// [`Catalog`](crate::Catalog) with [`WatchStream::next_as`].
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn watch_catalog(&self) -> Result<WatchStream, ClientError> {
+        self.follow("watch/cluster", None).await
     }
 
     /// Subscribes to the server-sent events of `GET /api/v1/{path}`. Read them with [`WatchStream::next_as`].

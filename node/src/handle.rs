@@ -135,7 +135,7 @@ pub(crate) struct Inner {
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
-    /// Names of the services that the HTTP API must not change.
+    /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved: watch::Sender<Vec<String>>,
     /// The listen address of the DNS server, once it has started.
     #[cfg(feature = "dns")]

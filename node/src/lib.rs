@@ -24,7 +24,7 @@
 //! | Configure and start a node | [`NodeBuilder`] |
 //! | Read and write keys, counters and sets | [`NodeHandle`], [`Change`], [`Condition`] |
 //! | React to changes | [`Watch`], [`MemberEvents`] |
-//! | Publish and find services | [`NodeHandle::publish`], [`cluster`], [`owners`] |
+//! | Publish and find services | [`NodeHandle::register`], [`cluster`], [`owners`] |
 //! | Authenticate nodes and clients | [`trust`] |
 //! | Call a node in another process | [`client::Client`] |
 //!
@@ -77,16 +77,18 @@ pub use net::faults::Faults;
 pub use runtime::disk::FlushError;
 pub use runtime::driver::ExitReason;
 pub use runtime::gate::NotReady;
-pub use services::PublishError;
+pub use services::{InstanceError, PublishError, Registered};
 pub use watch::{MemberEvents, Watch};
 pub use write::{Change, ChangeError, Condition, Written};
 
 /// The types that the handle returns, which are also those of the HTTP API.
 pub use rumormill_api::{
-    ClusterView, EntryView, ExtendedStatus, MemberEvent, MemberView, StatusView, SyncView, WatchEvent,
+    Catalog, ClusterView, EntryView, ExtendedStatus, InstanceView, MemberEvent, MemberView, StatusView,
+    SyncView, WatchEvent,
 };
 pub use rumormill_core::engine::SyncState;
 /// Types for tuning a node and publishing services.
 pub use rumormill_core::{
-    Duration, Health, Kind, LimiterConfig, Mode, NodeId, Service, Status, Strategy, Tuning,
+    Duration, Health, Instance, InvalidMetadata, Kind, LimiterConfig, Mode, NodeId, Service, Status,
+    Strategy, TtlCheck, Tuning, Weights,
 };

@@ -1,12 +1,16 @@
 //! The service discovery methods of [`NodeHandle`], modelled on Riak Core's node watcher.
 //!
-//! A node publishes its own tags and services, and can list those of the whole cluster. The caller decides
+//! A node publishes its own tags and service instances, and can list those of the whole cluster. The caller decides
 //! how health affects its choice of a service instance.
 
+pub(crate) mod saved;
+
+use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::convert;
+use crate::runtime::disk::FlushError;
 use rumormill_api::ServiceView;
-use rumormill_core::{InvalidMetadata, Service, Tags};
+use rumormill_core::{Engine, Health, Instance, Instant, InvalidMetadata, Service, Store, Tags};
 
 /// An error from publishing a service or tags. Nothing was changed.
 #[non_exhaustive]
@@ -20,8 +24,185 @@ pub enum PublishError {
     Stopped(#[from] Stopped),
 }
 
+/// An error from changing one of this node's instances.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InstanceError {
+    /// The instance is invalid or exceeds a limit. Nothing was changed.
+    #[error(transparent)]
+    Invalid(#[from] InvalidMetadata),
+    /// This node has no instance with this ID.
+    #[error("this node has no instance '{0}'; send the request to the node on which it is registered")]
+    Unknown(String),
+    /// The ID is [reserved](NodeHandle::reserve_services).
+    #[error("'{0}' is declared in the node's configuration; change it there")]
+    Declared(String),
+    /// The change was applied, but writing it to disk failed for this reason. The node keeps retrying.
+    #[error(
+        "the change was applied and will be replicated, but is not on disk yet ({0}); the node keeps retrying"
+    )]
+    Disk(String),
+    /// The node has stopped.
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
+/// The result of [`NodeHandle::register`].
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Registered {
+    /// The instance that had the same ID.
+    pub replaced: Option<Instance>,
+    /// Descriptions of likely mistakes, each with its remedy. Repeating a registration does not repeat them.
+    pub warnings: Vec<String>,
+}
+
+impl Registered {
+    fn new(id: &str, service: &Service, replaced: Option<Instance>) -> Self {
+        let old = replaced.as_ref().map(|old| &old.service);
+        let port = old.and_then(|old| old.port).filter(|port| Some(*port) != service.port).map(|port| {
+            format!(
+                "replaced the instance '{id}', which had port {port}; to run several instances on one node, give \
+                 each its own ID with --id"
+            )
+        });
+        let address =
+            service.address.as_deref().filter(|_| old.is_none_or(|old| old.address != service.address));
+        Self { warnings: port.into_iter().chain(address.and_then(address_warning)).collect(), replaced }
+    }
+}
+
 impl NodeHandle {
-    /// Registers a service of this node, or updates it.
+    /// Registers an instance on this node, or replaces the one with the same ID, and restarts its TTL.
+    ///
+    /// Registering an unchanged instance causes no gossip. An instance that is in maintenance stays in it. If
+    /// [`Instance::persist`] is set and the node has a data directory, this returns once the instance is on
+    /// disk. After a restart it has its last health and a new TTL.
+    ///
+    /// ```
+    /// # use rumormill_node::Node;
+    /// use rumormill_node::{Health, Instance, Service};
+    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
+    /// for port in [8081, 8082] {
+    ///     let shop = Service { port: Some(port), ..Service::new("shop") };
+    ///     node.register(Instance::new(shop).with_id(&format!("shop:{port}"))).await?;
+    /// }
+    /// node.set_health("shop:8082", Health::Down, "out of memory").await?;
+    /// let healthy = rumormill_node::cluster::select("shop", &*node.catalog().await?);
+    /// assert_eq!(healthy[0].port, Some(8081));
+    /// # Ok(())
+    /// # }
+    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the instance is invalid or exceeds a limit, if the disk write fails, or if the node has stopped.
+    pub async fn register(&self, instance: Instance) -> Result<Registered, InstanceError> {
+        let (id, service) = (instance.id.clone(), instance.service.clone());
+        let replaced =
+            self.change_instance(&id, move |engine, _, now| engine.register(instance, now)).await?;
+        Ok(Registered::new(&id, &service, replaced))
+    }
+
+    /// Removes an instance of this node. Returns `false` if there is none with that ID.
+    ///
+    /// # Errors
+    /// Fails if the disk write fails or the node has stopped.
+    pub async fn deregister(&self, id: &str) -> Result<bool, InstanceError> {
+        let removed = self.change_instance(id, |engine, id, now| Ok(engine.withdraw(id, now)));
+        Ok(removed.await?.is_some())
+    }
+
+    /// Sets the health of an instance of this node and restarts its TTL. An unchanged health and reason cause
+    /// no gossip. This does not wait for the disk.
+    ///
+    /// # Errors
+    /// Fails if there is no such instance, if the reason is invalid, or if the node has stopped.
+    #[doc(alias = "heartbeat")]
+    pub async fn set_health(&self, id: &str, health: Health, reason: &str) -> Result<(), InstanceError> {
+        let (id, reason) = (id.to_owned(), reason.to_owned());
+        self.call(move |driver| {
+            let now = driver.now();
+            let exists = driver.engine.set_health(&id, health, &reason, now)?;
+            if exists { Ok(()) } else { Err(InstanceError::Unknown(id)) }
+        })
+        .await?
+    }
+
+    /// Holds an instance of this node down for the given reason, or ends that if `reason` is `None`.
+    ///
+    /// # Errors
+    /// Fails if there is no such instance, if the reason is invalid, if the disk write fails, or if the node
+    /// has stopped.
+    pub async fn set_maintenance(&self, id: &str, reason: Option<&str>) -> Result<(), InstanceError> {
+        let reason = reason.map(str::to_owned);
+        let changed = self
+            .change_instance(id, move |engine, id, now| engine.set_maintenance(id, reason.as_deref(), now));
+        changed.await?.map(drop).ok_or_else(|| InstanceError::Unknown(id.to_owned()))
+    }
+
+    /// Returns this node's instance with the given ID, as it was registered.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn local_instance(&self, id: &str) -> Result<Option<Instance>, Stopped> {
+        let id = id.to_owned();
+        self.call(move |driver| driver.engine.own_instance(&id).cloned()).await
+    }
+
+    /// Returns this node's instance whose [check](Instance::check) has the given ID.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn local_instance_by_check(&self, check_id: &str) -> Result<Option<Instance>, Stopped> {
+        let check_id = check_id.to_owned();
+        let has_check = move |it: &&Instance| it.check.as_ref().is_some_and(|check| check.id == check_id);
+        self.call(move |driver| driver.engine.own_instances().find(has_check).cloned()).await
+    }
+
+    /// Returns this node's instances as they were registered, ordered by ID.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn local_instances(&self) -> Result<Vec<Instance>, Stopped> {
+        self.call(|driver| driver.engine.own_instances().cloned().collect()).await
+    }
+
+    /// Checks that a request may change the instance with this ID. The other methods do not check this.
+    ///
+    /// # Errors
+    /// Fails with [`InstanceError::Declared`] if the ID is [reserved](Self::reserve_services).
+    pub fn check_unreserved(&self, id: &str) -> Result<(), InstanceError> {
+        let is_reserved = self.0.reserved.borrow().iter().any(|reserved| reserved == id);
+        if is_reserved { Err(InstanceError::Declared(id.to_owned())) } else { Ok(()) }
+    }
+
+    /// Applies a change to the instance `id`, and waits for the disk if the instance is or was persistent.
+    /// Returns the instance as it was before.
+    async fn change_instance<T>(
+        &self,
+        id: &str,
+        change: impl FnOnce(&mut Engine<Store>, &str, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
+    ) -> Result<Option<Instance>, InstanceError> {
+        let id = id.to_owned();
+        let changed = self.call(move |driver| {
+            let (before, now) = (driver.engine.own_instance(&id).cloned(), driver.now());
+            change(&mut driver.engine, &id, now)?;
+            let is_saved = before.iter().chain(driver.engine.own_instance(&id)).any(|it| it.persist);
+            Ok::<_, InvalidMetadata>((before, is_saved))
+        });
+        let (before, is_saved) = changed.await??;
+        match if is_saved { self.flush().await } else { Ok(()) } {
+            Ok(()) | Err(FlushError::NoDisk) => Ok(before),
+            Err(FlushError::Refused(why)) => Err(InstanceError::Disk(why)),
+            Err(FlushError::Stopped(stopped)) => Err(stopped.into()),
+        }
+    }
+
+    /// Registers a service of this node, or updates it. Its instance ID is its name; use
+    /// [`register`](Self::register) to choose another.
     ///
     /// The service remains registered until it is withdrawn or the node is removed from the cluster. It is
     /// reported as down while the node is down. A service with a TTL is also reported as down if it is not
@@ -42,9 +223,8 @@ impl NodeHandle {
     /// ```
     ///
     /// # Errors
-    /// Fails if the service is invalid, if the node already has the maximum number of services, or if the
+    /// Fails if the service is invalid, if the node already has the maximum number of instances, or if the
     /// node has stopped.
-    #[doc(alias = "register")]
     pub async fn publish(&self, service: Service) -> Result<(), PublishError> {
         self.call(move |driver| {
             let now = driver.now();
@@ -54,7 +234,7 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// Prevents the HTTP API from publishing or withdrawing services with these names, because the calling
+    /// Prevents the HTTP API from publishing or withdrawing the instances with these IDs, because the calling
     /// program manages them. Each call replaces the previous list.
     pub fn reserve_services(&self, names: impl IntoIterator<Item = String>) {
         self.0.reserved.send_replace(names.into_iter().collect());
@@ -73,11 +253,10 @@ impl NodeHandle {
         Ok(())
     }
 
-    /// Deregisters a service of this node. Returns `false` if there is no service with that name.
+    /// Deregisters the instance of this node whose ID is `name`. Returns `false` if there is none.
     ///
     /// # Errors
     /// Fails if the node has stopped.
-    #[doc(alias = "deregister")]
     pub async fn withdraw(&self, name: &str) -> Result<bool, Stopped> {
         let name = name.to_owned();
         self.call(move |driver| {
@@ -87,7 +266,8 @@ impl NodeHandle {
         .await
     }
 
-    /// Returns the services of all known members, ordered by node and service name.
+    /// Returns one service for each instance of each known member, ordered by node and service name.
+    /// [`catalog`](Self::catalog) also returns their IDs and labels.
     ///
     /// # Errors
     /// Fails if the node has stopped.

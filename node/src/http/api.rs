@@ -1,5 +1,5 @@
 //! The JSON API under `/api/v1`. Each route is a thin wrapper around the node's handle. The routes for the
-//! store are in `keys`.
+//! store are in `keys`, and those for service instances in `services`.
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
@@ -8,13 +8,13 @@ use super::authorization::Permissions;
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
-use super::problem::{Body, Failure, QueryString, no_such_service, problem};
+use super::problem::{Body, Failure, Named, QueryString, problem};
 use super::server::Admission;
 use super::{cluster, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};
 use crate::trust::{InvalidTokenId, TokenId};
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::response::sse::Event;
@@ -22,9 +22,9 @@ use axum::{Extension, Json};
 use futures_util::{StreamExt, stream};
 use rumormill_api::{
     CodeBody, CodeView, ExtendedStatus, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem,
-    RevokeBody, ServiceBody, ServiceList, StatusView, WatchEvent, exact,
+    RevokeBody, StatusView, WatchEvent, exact,
 };
-use rumormill_core::{NodeId, Service, TraceRecord};
+use rumormill_core::{NodeId, TraceRecord};
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
@@ -36,8 +36,8 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(status))
         .routes(routes!(members))
         .routes(routes!(forget))
-        .routes(routes!(services, publish))
-        .routes(routes!(withdraw))
+        .merge(super::services::router())
+        .merge(super::prometheus::router())
         .merge(keys::router())
         .routes(routes!(watch))
         .merge(cluster::router())
@@ -84,62 +84,12 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
     (status = 404, description = "There is no such member", body = Problem),
     (status = 409, description = "The member is not down", body = Problem),
 ))]
-async fn forget(
-    State(node): State<NodeHandle>,
-    Path(member): Path<NodeId>,
-) -> Result<Json<MemberList>, Failure> {
+async fn forget(State(node): State<NodeHandle>, Named(member): Named) -> Result<Json<MemberList>, Failure> {
+    let member = NodeId::new(&member).map_err(|error| {
+        problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string())
+    })?;
     node.forget(&member).await?;
     members(State(node)).await
-}
-
-/// Lists the services of all members, with their health.
-#[utoipa::path(get, path = "/services", tag = "cluster", responses(
-    (status = 200, description = "The services, ordered by node and name", body = ServiceList),
-))]
-async fn services(State(node): State<NodeHandle>) -> Result<Json<ServiceList>, Failure> {
-    Ok(Json(ServiceList { services: node.services().await? }))
-}
-
-/// Registers a service on this node, or updates it.
-#[utoipa::path(post, path = "/services", tag = "cluster", request_body = ServiceBody, responses(
-    (status = 200, description = "The services, ordered by node and name", body = ServiceList),
-    (status = 409, description = "The node's configuration declares this service", body = Problem),
-))]
-async fn publish(
-    State(node): State<NodeHandle>,
-    Body(body): Body<ServiceBody>,
-) -> Result<Json<ServiceList>, Failure> {
-    let ServiceBody { name, health, reason, address, port, tags, ttl_ms } = body;
-    check_unreserved(&name, &node)?;
-    node.publish(Service { name, health, reason, address, port, tags, ttl_ms }).await?;
-    services(State(node)).await
-}
-
-/// Deregisters a service from this node.
-#[utoipa::path(delete, path = "/services/{name}", tag = "cluster", params(
-    ("name" = String, Path, description = "The service's name"),
-), responses(
-    (status = 200, description = "The remaining services, ordered by node and name", body = ServiceList),
-    (status = 404, description = "This node has no such service", body = Problem),
-    (status = 409, description = "The node's configuration declares this service", body = Problem),
-))]
-async fn withdraw(
-    State(node): State<NodeHandle>,
-    Path(name): Path<String>,
-) -> Result<Json<ServiceList>, Failure> {
-    check_unreserved(&name, &node)?;
-    if !node.withdraw(&name).await? {
-        return Err(no_such_service(&name));
-    }
-    services(State(node)).await
-}
-
-fn check_unreserved(name: &String, node: &NodeHandle) -> Result<(), Failure> {
-    if !node.0.reserved.borrow().contains(name) {
-        return Ok(());
-    }
-    let detail = format!("'{name}' is declared in the node's configuration; change it there");
-    Err(problem(StatusCode::CONFLICT, "declared-service", "Service is declared in the configuration", detail))
 }
 
 /// Lists the periods in which this node saw a member not alive or a service not up.

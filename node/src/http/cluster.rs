@@ -12,7 +12,7 @@ use axum::response::Response;
 use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::StreamExt;
-use rumormill_api::{ClusterView, OwnerList};
+use rumormill_api::{Catalog, OwnerList};
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
@@ -79,16 +79,16 @@ async fn watch_owners(
     Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), permissions, &admission))
 }
 
-/// Streams the members, with their tags and services, as server-sent events.
+/// Streams the members, with their tags and service instances, as server-sent events.
 #[utoipa::path(get, path = "/watch/cluster", tag = "cluster", responses(
-    (status = 200, description = "A `change` event with the full state, repeated after changes at most ten times per second", body = ClusterView, content_type = "text/event-stream"),
+    (status = 200, description = "A `change` event with the full state, repeated after changes at most ten times per second", body = Catalog, content_type = "text/event-stream"),
 ))]
 async fn watch_cluster(
     State(node): State<NodeHandle>,
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
 ) -> Result<Response, Failure> {
-    Ok(sse::respond(node.watch_cluster().await?.map(change), permissions, &admission))
+    Ok(sse::respond(node.watch_catalog().await?.map(|catalog| change(&*catalog)), permissions, &admission))
 }
 
 fn change(value: impl Serialize) -> Event {

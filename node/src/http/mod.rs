@@ -27,10 +27,12 @@ mod openapi;
 mod origin;
 mod page;
 mod problem;
+mod prometheus;
 mod readiness;
 mod requests;
 mod room;
 mod server;
+mod services;
 mod upgrade;
 
 pub use keys::PAGE_MAX;

@@ -12,7 +12,7 @@ use crate::runtime::convert;
 use crate::runtime::disk::DiskWatch;
 use crate::runtime::driver::Listener;
 use crate::runtime::gate::Gate;
-use rumormill_api::{MemberEvent, exact};
+use rumormill_api::{Catalog, MemberEvent, exact};
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
@@ -170,6 +170,8 @@ pub(crate) struct Events {
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
     cluster: watch::Sender<(u64, usize)>,
+    /// The latest catalog, if it has been read since the last change.
+    catalog: Option<Arc<Catalog>>,
     /// A random ID that distinguishes this process's change numbers from those of other nodes and
     /// generations.
     life: u64,
@@ -196,6 +198,7 @@ impl Events {
             trace_until: None,
             subscriptions: Vec::new(),
             cluster: watch::Sender::default(),
+            catalog: None,
             life: RandomState::new().hash_one(std::process::id()),
             changes: VecDeque::new(),
             changed: 0,
@@ -285,6 +288,12 @@ impl Events {
         self.cluster.subscribe()
     }
 
+    /// Returns the members and instances. All callers share one copy until either changes.
+    pub(crate) fn catalog(&mut self, engine: &Engine<Store>, now: Instant) -> Arc<Catalog> {
+        let read = || Arc::new(Catalog::new(convert::members(engine, now), convert::instances(engine)));
+        self.catalog.get_or_insert_with(read).clone()
+    }
+
     fn subscribe(&mut self, interest: Interest) -> Arc<Subscription> {
         self.subscriptions.retain(|subscription| subscription.strong_count() > 0);
         let (changes, changed) = (Mutex::default(), Notify::new());
@@ -358,6 +367,14 @@ impl Events {
 }
 
 impl Listener<Store> for Events {
+    fn on_start(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        for instance in self.disk.iter().flat_map(|disk| disk.restored.iter()) {
+            if let Err(error) = engine.register(instance.clone(), now) {
+                tracing::error!(node = %self.node, id = instance.id, "failed to restore a service instance: {error}");
+            }
+        }
+    }
+
     fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
         let now = engine.state().unix(now);
         if let Event::Changed { key, kind, from } = &event {
@@ -368,6 +385,7 @@ impl Listener<Store> for Events {
         }
         // Notify unconditionally, because the hash ignores members that are gone.
         if matches!(event, Event::Member { .. } | Event::Service { .. }) {
+            self.catalog = None;
             self.cluster.send_modify(|_| {});
         }
         self.incidents.on_event(&event, engine.members(), now);
@@ -387,7 +405,9 @@ impl Listener<Store> for Events {
     fn on_drained(&mut self, engine: &Engine<Store>) {
         self.gate.update(engine);
         let list = (engine.members().hash().0, engine.members().len());
-        self.cluster.send_if_modified(|last| mem::replace(last, list) != list);
+        if self.cluster.send_if_modified(|last| mem::replace(last, list) != list) {
+            self.catalog = None;
+        }
     }
 
     fn record_latency(&mut self, span: std::time::Duration) {

@@ -1,10 +1,10 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{EntryView, Gone, MemberView, ReportView, ServiceView};
+use rumormill_api::{EntryView, Gone, InstanceView, MemberView, ReportView, ServiceView};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Report;
-use rumormill_core::{Engine, Instant, Kind, NodeId, Service, State, Store};
+use rumormill_core::{Engine, Instant, Kind, NodeId, State, Store};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
@@ -31,22 +31,12 @@ pub(crate) fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
     engine.members().iter().map(view).collect()
 }
 
+pub(crate) fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {
+    engine.instances().map(|(member, instance)| InstanceView::new(member, &instance)).collect()
+}
+
 pub(crate) fn services(engine: &Engine<Store>) -> Vec<ServiceView> {
-    let host = |node: &NodeId| {
-        let address = engine.members().member(node).and_then(|member| member.address.as_ref());
-        address.map(|address| address.host().to_owned())
-    };
-    let view = |(node, service): (&NodeId, Service)| ServiceView {
-        address: service.address.or_else(|| host(node)),
-        node: node.clone(),
-        name: service.name,
-        health: service.health,
-        reason: service.reason,
-        port: service.port,
-        tags: service.tags,
-        ttl_ms: service.ttl_ms,
-    };
-    engine.services().map(view).collect()
+    instances(engine).into_iter().map(Into::into).collect()
 }
 
 fn report(engine: &Engine<Store>, at: Instant, said: &Report) -> ReportView {

@@ -6,8 +6,9 @@
 
 use super::driver::{Caller, Listener};
 use super::stopped::Stopped;
+use crate::services::saved::SavedInstances;
 use rumormill_api::DiskView;
-use rumormill_core::{NodeId, Store};
+use rumormill_core::{Instance, NodeId, Store};
 use rumormill_disk::{CommitError, Disk, Folder};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -84,6 +85,8 @@ pub(crate) struct DiskWatch {
     wanted: Arc<Notify>,
     changes_max: usize,
     progress: watch::Receiver<Progress>,
+    /// The service instances that were saved before the node started.
+    pub(crate) restored: Arc<[Instance]>,
 }
 
 impl DiskWatch {
@@ -149,6 +152,7 @@ impl DiskWatch {
 pub(crate) struct CommitTask {
     node: NodeId,
     disk: Disk<Folder>,
+    saved: SavedInstances,
     every: Duration,
     taken: Arc<AtomicU64>,
     wanted: Arc<Notify>,
@@ -163,19 +167,21 @@ impl CommitTask {
     ) -> (Self, DiskWatch) {
         let (taken, wanted) = (Arc::new(AtomicU64::new(0)), Arc::new(Notify::new()));
         let (progress, watched) = watch::channel(Progress::default());
+        let saved = SavedInstances::open(disk.directory());
         let watch = DiskWatch {
             taken: taken.clone(),
             last: Arc::default(),
             wanted: wanted.clone(),
             changes_max,
             progress: watched,
+            restored: saved.instances().into(),
         };
-        (Self { node, disk, every, taken, wanted, progress }, watch)
+        (Self { node, disk, saved, every, taken, wanted, progress }, watch)
     }
 
     /// Commits changes until the node stops.
     pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>) {
-        let Self { node, mut disk, every, taken, wanted, progress } = self;
+        let Self { node, mut disk, mut saved, every, taken, wanted, progress } = self;
         // The size of the store when the last batch was taken.
         let mut batch_size = (0, 0);
         loop {
@@ -191,26 +197,27 @@ impl CommitTask {
             }
             // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
             // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
-            let count = taken.clone();
+            let (count, read_instances) = (taken.clone(), saved.reader());
             let changes = caller.call(move |driver| {
-                let contacts = driver.engine.contacts();
+                let (contacts, instances) = (driver.engine.contacts(), read_instances(&driver.engine));
                 let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
                 if is_refused && size >= batch_size {
-                    return (Vec::new(), contacts, batch_size);
+                    return (Vec::new(), contacts, instances, batch_size);
                 }
                 count.fetch_add(1, Ordering::SeqCst);
-                (driver.engine.save(), contacts, size)
+                (driver.engine.save(), contacts, instances, size)
             });
-            let Some((changes, contacts, size)) = changes.await else { break };
+            let Some((changes, contacts, instances, size)) = changes.await else { break };
             batch_size = size;
             let has_changes = is_refused || !changes.is_empty();
             let committed = spawn_blocking(move || {
                 let outcome = disk.commit(changes, &contacts);
-                (disk, outcome)
+                let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
+                ((disk, saved), outcome)
             });
             // The runtime is shutting down.
             let Ok((back, outcome)) = committed.await else { return };
-            disk = back;
+            (disk, saved) = back;
             match outcome {
                 Ok(()) => {
                     if is_refused {

@@ -46,6 +46,9 @@ const BATCH: usize = 32;
 
 /// Receives the events of an engine.
 pub(crate) trait Listener<S: State>: Send + 'static {
+    /// Called once, before the engine's first input and the first call from a handle.
+    fn on_start(&mut self, _engine: &mut Engine<S>, _now: Instant) {}
+
     /// Handles an event. Events are delivered in order, before the engine's next input.
     fn on_event(&mut self, event: Event, engine: &Engine<S>, now: Instant);
 
@@ -262,6 +265,7 @@ where
     pub(crate) async fn run(mut self) {
         let Some(mut mailbox) = self.mailbox.take() else { return };
         let mut batch = Vec::with_capacity(BATCH);
+        self.listener.on_start(&mut self.engine, self.clock.now());
         loop {
             self.follow_clock();
             self.perform();

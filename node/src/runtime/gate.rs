@@ -81,6 +81,8 @@ const RULES: [Rule; 5] = [
             "left_behind", "tuning", "tune", "log_filter", "set_log_filter", "trace", "publish", "withdraw",
             "reserve_services", "set_tags", "services", "exchange_keys", "revoke",
             "wait_for_acks",
+            "register", "deregister", "set_health", "set_maintenance", "local_instance", "local_instance_by_check",
+            "local_instances", "check_unreserved", "catalog", "catalog_changes",
         ],
     },
     Rule {
@@ -96,10 +98,12 @@ const RULES: [Rule; 5] = [
         need: Need::Ready,
         routes: &[
             "DELETE /api/v1/keys/{key}", "GET /api/v1/owners/{key}", "GET /api/v1/watch/owners/{key}",
-            "GET /api/v1/watch/cluster",
+            "GET /api/v1/watch/cluster", "GET /api/v1/prometheus/targets",
         ],
         commands: &["del", "owners", "render"],
-        calls: &["delete", "set_remove", "owners", "watch_owners", "watch_cluster", "accept_data_loss"],
+        calls: &[
+            "delete", "set_remove", "owners", "watch_owners", "watch_cluster", "watch_catalog", "accept_data_loss",
+        ],
     },
     Rule { need: Need::Synced, routes: &[], commands: &["backup", "restore"], calls: &[] },
 ];

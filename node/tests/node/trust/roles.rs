@@ -45,7 +45,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
             "GET",
             "/api/v1/keys" | "/api/v1/keys/secret" | "/api/v1/counters/secret" | "/api/v1/sets/secret",
         )
-        | ("GET", "/api/v1/owners/secret" | "/api/v1/dns")
+        | ("GET", "/api/v1/owners/secret" | "/api/v1/dns" | "/api/v1/prometheus/targets")
         | ("GET", "/api/v1/trace" | "/api/v1/minutes" | "/api/v1/incidents" | "/api/v1/seen/secret/1") => {
             Role::Read
         }

@@ -252,13 +252,17 @@ pub(crate) struct RenderArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ServiceCommand {
-    /// Register a service on the node, without a health check, until the node stops
-    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n\n\
-                      To add a health check or keep the service across restarts, use `services` in the node's configuration.")]
+    /// Register an instance of a service on the node, without a health check
+    #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n  \
+                      rumormill service add shop --id shop-2 --port 8081 --label traefik.enable=true --persist\n\n\
+                      The instance ends when the node stops, unless --persist is given. To add a health check, use `services` in the node's configuration.")]
     Add {
-        /// Service name. An existing service with this name on the node is replaced
+        /// Service name
         #[arg(value_parser = parse::service_name)]
         name: String,
+        /// Instance ID. An existing instance with this ID on the node is replaced [default: the service name]
+        #[arg(long)]
+        id: Option<String>,
         /// Port of the service
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
@@ -268,6 +272,9 @@ pub(crate) enum ServiceCommand {
         /// Tag such as version=2; can be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = read_tag)]
         tag: Vec<(String, String)>,
+        /// Free-text label such as traefik.enable=true; can be repeated, and the order is kept
+        #[arg(long, value_name = "TEXT")]
+        label: Vec<String>,
         /// Health of the service: up, degraded or down
         #[arg(long, default_value_t = Health::Up, value_parser = parse::word::<Health>)]
         health: Health,
@@ -277,12 +284,15 @@ pub(crate) enum ServiceCommand {
         /// Mark the service as down after this many milliseconds, unless it is added again
         #[arg(long, value_name = "MS")]
         ttl_ms: Option<u64>,
+        /// Keep the instance across restarts of the node, which must have a data directory
+        #[arg(long)]
+        persist: bool,
         #[command(flatten)]
         target: Target,
     },
-    /// Remove a service from the node and list its remaining instances
+    /// Remove an instance from the node and list the remaining instances of its service
     Remove {
-        /// Service name
+        /// Instance ID, which is the service name unless the instance was added with --id
         name: String,
         #[command(flatten)]
         target: Target,

@@ -1,37 +1,85 @@
 //! `rumormill service`: registers, removes and lists services. Health checks can be declared only in a node's
 //! configuration.
 
-use super::connect::{Method, client, explain, print_json};
+use super::connect::{client, explain, print_json};
 use crate::args::ServiceCommand;
 use crate::support::output::{print, table};
-use rumormill_api::{ServiceBody, ServiceList, ServiceView};
-use rumormill_node::client::query_value;
+use rumormill_api::{InstanceBody, InstanceList, InstanceView};
+use rumormill_core::Service;
+use std::io::{self, Write};
 
 pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
-    let (answer, name, target) = match command {
-        ServiceCommand::Add { name, port, address, tag, health, reason, ttl_ms, target } => {
+    let (response, name, target) = match command {
+        ServiceCommand::Add {
+            name,
+            id,
+            port,
+            address,
+            tag,
+            label,
+            health,
+            reason,
+            ttl_ms,
+            persist,
+            target,
+        } => {
             let (tags, reason) = (tag.into_iter().collect(), reason.unwrap_or_default());
-            let body = ServiceBody { name, health, reason, address, port, tags, ttl_ms };
-            (client(&target)?.send(Method::POST, "services", Some(&body)).await, Some(body.name), target)
+            let mut body = InstanceBody::from(Service { name, health, reason, address, port, tags, ttl_ms });
+            (body.id, body.labels, body.persist) = (id, (!label.is_empty()).then_some(label), persist);
+            (client(&target)?.register(&body).await, Some(body.name), target)
         }
-        ServiceCommand::Remove { name, target } => {
-            let path = format!("services/{}", query_value(&name));
-            (client(&target)?.send(Method::DELETE, &path, None::<&()>).await, Some(name), target)
+        ServiceCommand::Remove { name: id, target } => {
+            let client = client(&target)?;
+            let before = client.instances().await.map_err(explain)?;
+            let response = client.deregister(&id).await;
+            // Other nodes may use the same ID for another service.
+            let remains = |old: &InstanceView| {
+                response
+                    .iter()
+                    .flat_map(|list| &list.instances)
+                    .any(|it| it.node == old.node && it.id == old.id)
+            };
+            let removed = before.into_iter().find(|old| old.id == id && !remains(old));
+            (response, Some(removed.map_or(id, |removed| removed.name)), target)
         }
         ServiceCommand::List { name, target } => (client(&target)?.get("services").await, name, target),
     };
-    let mut list: ServiceList = answer.map_err(explain)?;
-    list.services.retain(|service| name.as_ref().is_none_or(|name| *name == service.name));
+    let mut list: InstanceList = response.map_err(explain)?;
+    list.instances.retain(|instance| name.as_ref().is_none_or(|name| *name == instance.name));
+    for warning in &list.warnings {
+        let _ = writeln!(io::stderr(), "warning: {warning}");
+    }
     if target.json {
         return print_json(&list);
     }
-    let rows: Vec<_> = list.services.into_iter().map(row).collect();
-    print(&table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "TAGS", "REASON"], &rows))
+    // Scripts may read the columns by position, so the ID column appears only if it adds information.
+    let has_ids = list.instances.iter().any(|instance| instance.id != instance.name);
+    let rows = list.instances.into_iter().map(row);
+    print(&if has_ids {
+        let rows: Vec<_> = rows.collect();
+        table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "ID", "TAGS", "REASON"], &rows)
+    } else {
+        let rows: Vec<_> = rows
+            .map(|[name, node, health, address, port, _, tags, reason]| {
+                [name, node, health, address, port, tags, reason]
+            })
+            .collect();
+        table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "TAGS", "REASON"], &rows)
+    })
 }
 
-fn row(service: ServiceView) -> [String; 7] {
-    let ServiceView { name, node, health, address, port, tags, reason, .. } = service;
+fn row(instance: InstanceView) -> [String; 8] {
+    let InstanceView { name, id, node, health, address, port, tags, reason, .. } = instance;
     let tags: Vec<String> = tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let port = port.map_or_else(String::new, |port| port.to_string());
-    [name, node.to_string(), health.to_string(), address.unwrap_or_default(), port, tags.join(","), reason]
+    [
+        name,
+        node.to_string(),
+        health.to_string(),
+        address.unwrap_or_default(),
+        port,
+        id,
+        tags.join(","),
+        reason,
+    ]
 }

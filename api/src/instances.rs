@@ -1,0 +1,278 @@
+//! HTTP API bodies for service instances. Each is a superset of a released body, so that old and new clients
+//! and nodes understand each other. The OpenAPI document keeps the released names.
+
+use crate::cluster::ClusterView;
+use crate::http::{MemberView, ServiceView};
+use rumormill_core::{Health, Instance, Member, NodeId, Service, Tags, TtlCheck, Weights};
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// An instance of a service as seen by this node.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ServiceView))]
+pub struct InstanceView {
+    /// The member that publishes the instance.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub node: NodeId,
+    /// Identifies the instance on its member. Releases before 0.2.0 omit it; it then equals `name`.
+    #[serde(default)]
+    pub id: String,
+    /// Name of the service.
+    pub name: String,
+    /// The health that the member published, or `down` if the member is inactive or the instance is in
+    /// maintenance.
+    #[cfg_attr(feature = "openapi", schema(schema_with = schema::health))]
+    pub health: Health,
+    /// Explanation of the health status. Empty if none was given.
+    pub reason: String,
+    /// Host of the instance, which defaults to the host of its member. Null if neither has an address.
+    pub address: Option<String>,
+    /// Port of the instance. Null if none was given.
+    pub port: Option<u16>,
+    /// Tags of the instance.
+    pub tags: Tags,
+    /// Time for which the health status stays valid unless it is published again, in milliseconds. Null if it
+    /// does not expire.
+    pub ttl_ms: Option<u64>,
+    /// Free-text labels in the order in which they were given. Absent if no list was given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub labels: Option<Vec<String>>,
+    /// Weights for load balancing: `passing` while the instance is up, and `warning` while it is degraded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<Object>))]
+    pub weights: Option<Weights>,
+    /// The check that renews the TTL: its `id`, `name`, `notes` and `deregister_after_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<Object>))]
+    pub check: Option<TtlCheck>,
+    /// The reason for maintenance. Absent unless the instance is in maintenance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<String>,
+    /// Whether the instance was registered to survive a restart of its node. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub persist: bool,
+    /// The health that the member published. Absent unless `health` overrides it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported: Option<ReportedHealth>,
+}
+
+/// The health of an instance, regardless of maintenance and of its member's status.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReportedHealth {
+    /// The health status.
+    #[cfg_attr(feature = "openapi", schema(schema_with = schema::health))]
+    pub health: Health,
+    /// Explanation of the health status. Empty if none was given.
+    pub reason: String,
+}
+
+impl InstanceView {
+    /// Describes an instance of `member`.
+    pub fn new(member: &Member, instance: &Instance) -> Self {
+        let Service { name, health, reason, address, port, tags, ttl_ms } = instance.service.clone();
+        let (health, reason, reported) = match instance.held_down(member.status) {
+            Some(why) => (Health::Down, why.to_owned(), Some(ReportedHealth { health, reason })),
+            None => (health, reason, None),
+        };
+        Self {
+            node: member.id.clone(),
+            id: instance.id.clone(),
+            name,
+            health,
+            reason,
+            address: address.or_else(|| Some(member.address.as_ref()?.host().to_owned())),
+            port,
+            tags,
+            ttl_ms,
+            labels: instance.labels.clone(),
+            weights: instance.weights,
+            check: instance.check.clone(),
+            maintenance: instance.maintenance.clone(),
+            persist: instance.persist,
+            reported,
+        }
+    }
+
+    /// Returns the health and the reason that the member published, regardless of maintenance and of the
+    /// member's status.
+    pub fn own_health(&self) -> (Health, &str) {
+        self.reported.as_ref().map_or((self.health, &self.reason), |own| (own.health, &own.reason))
+    }
+}
+
+impl From<ServiceView> for InstanceView {
+    fn from(ServiceView { node, name, health, reason, address, port, tags, ttl_ms }: ServiceView) -> Self {
+        let (id, labels, weights, check, maintenance, reported) =
+            (name.clone(), None, None, None, None, None);
+        Self {
+            node,
+            id,
+            name,
+            health,
+            reason,
+            address,
+            port,
+            tags,
+            ttl_ms,
+            labels,
+            weights,
+            check,
+            maintenance,
+            persist: false,
+            reported,
+        }
+    }
+}
+
+impl From<InstanceView> for ServiceView {
+    fn from(
+        InstanceView { node, name, health, reason, address, port, tags, ttl_ms, .. }: InstanceView,
+    ) -> Self {
+        Self { node, name, health, reason, address, port, tags, ttl_ms }
+    }
+}
+
+/// Deserialises instances, and supplies the IDs that a released node omits.
+fn read_instances<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceView>, D::Error> {
+    let mut instances = Vec::<InstanceView>::deserialize(d)?;
+    for instance in instances.iter_mut().filter(|instance| instance.id.is_empty()) {
+        instance.id.clone_from(&instance.name);
+    }
+    Ok(instances)
+}
+
+/// Response to `GET services`, `POST services` and `DELETE services/{id}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ServiceList))]
+pub struct InstanceList {
+    /// The instances of all members, sorted by node, service name and ID.
+    #[serde(rename = "services", deserialize_with = "read_instances")]
+    pub instances: Vec<InstanceView>,
+    /// Descriptions of likely mistakes in a registration, each with its remedy. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl InstanceList {
+    /// Creates a list without warnings.
+    pub fn new(instances: Vec<InstanceView>) -> Self {
+        Self { instances, warnings: Vec::new() }
+    }
+}
+
+/// An event of `GET watch/cluster`: a snapshot of all members and their instances.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ClusterView))]
+pub struct Catalog {
+    /// All known members, sorted by name.
+    pub members: Vec<MemberView>,
+    /// All known instances, sorted by node, service name and ID.
+    #[serde(rename = "services", deserialize_with = "read_instances")]
+    pub instances: Vec<InstanceView>,
+}
+
+impl Catalog {
+    /// Creates a catalog from sorted lists.
+    pub fn new(members: Vec<MemberView>, instances: Vec<InstanceView>) -> Self {
+        Self { members, instances }
+    }
+
+    /// Returns the member with the given name.
+    pub fn member(&self, id: &NodeId) -> Option<&MemberView> {
+        self.members.binary_search_by(|member| member.id.cmp(id)).ok().map(|at| &self.members[at])
+    }
+}
+
+impl From<ClusterView> for Catalog {
+    fn from(ClusterView { members, services }: ClusterView) -> Self {
+        Self { members, instances: services.into_iter().map(Into::into).collect() }
+    }
+}
+
+impl From<Catalog> for ClusterView {
+    fn from(Catalog { members, instances }: Catalog) -> Self {
+        Self { members, services: instances.into_iter().map(Into::into).collect() }
+    }
+}
+
+/// Request body of `POST services`, which registers an instance on this node or replaces it.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = ServiceBody))]
+#[serde(deny_unknown_fields)]
+pub struct InstanceBody {
+    /// Name of the service: 1 to 64 letters, digits, `-`, `_`, `.` or `/`.
+    pub name: String,
+    /// Identifies the instance on this node, in at most 256 bytes. Defaults to `name`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The health status. Defaults to `up`.
+    #[serde(default, deserialize_with = "read_health")]
+    #[cfg_attr(feature = "openapi", schema(schema_with = schema::optional_health))]
+    pub health: Health,
+    /// Explanation of the health status, at most 256 bytes.
+    #[serde(default)]
+    pub reason: String,
+    /// Host of the instance. Defaults to the host of the node.
+    #[serde(default)]
+    pub address: Option<String>,
+    /// Port of the instance.
+    #[serde(default)]
+    pub port: Option<u16>,
+    /// Tags of the instance, for example `{"version": "2"}`.
+    #[serde(default)]
+    pub tags: Tags,
+    /// Free-text labels, for example `["traefik.enable=true"]`. Their order is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub labels: Option<Vec<String>>,
+    /// TTL of the health status in milliseconds, at most 30 days. The instance is marked as down unless it is
+    /// registered again within this time.
+    #[serde(default)]
+    pub ttl_ms: Option<u64>,
+    /// Whether the instance survives a restart of the node. The node must have a data directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub persist: bool,
+}
+
+/// Deserialises a health status. Null means the default, as for the other optional fields.
+fn read_health<'de, D: Deserializer<'de>>(d: D) -> Result<Health, D::Error> {
+    Option::deserialize(d).map(Option::unwrap_or_default)
+}
+
+impl From<Service> for InstanceBody {
+    fn from(Service { name, health, reason, address, port, tags, ttl_ms }: Service) -> Self {
+        Self { name, health, reason, address, port, tags, ttl_ms, ..Self::default() }
+    }
+}
+
+impl From<InstanceBody> for Instance {
+    fn from(body: InstanceBody) -> Self {
+        let InstanceBody { name, id, health, reason, address, port, tags, labels, ttl_ms, persist } = body;
+        let mut instance = Self::new(Service { name, health, reason, address, port, tags, ttl_ms });
+        (instance.id, instance.labels, instance.persist) = (id.unwrap_or(instance.id), labels, persist);
+        instance
+    }
+}
+
+#[cfg(feature = "openapi")]
+pub(crate) mod schema {
+    use rumormill_core::Health;
+    use utoipa::openapi::schema::SchemaType;
+    use utoipa::openapi::{Object, ObjectBuilder, Type};
+
+    const ALL: [Health; 3] = [Health::Up, Health::Degraded, Health::Down];
+
+    pub(crate) fn health() -> Object {
+        ObjectBuilder::new().schema_type(Type::String).enum_values(Some(ALL.map(Health::as_str))).build()
+    }
+
+    pub(crate) fn optional_health() -> Object {
+        let values = ALL.map(|health| Some(health.as_str())).into_iter().chain([None]);
+        let kind = SchemaType::from_iter([Type::String, Type::Null]);
+        ObjectBuilder::new().schema_type(kind).enum_values(Some(values)).build()
+    }
+}

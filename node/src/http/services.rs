@@ -1,0 +1,92 @@
+//! API routes that list, register and deregister service instances.
+
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::problem::{Body, Failure, Named, no_such_service, problem};
+use crate::handle::NodeHandle;
+use crate::runtime::disk::FlushError;
+use crate::services::{InstanceError, PublishError};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use rumormill_api::{InstanceBody, InstanceList, Problem};
+use rumormill_core::Instance;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+/// Maximum number of instance IDs that an error message suggests.
+const SUGGESTED_MAX: usize = 8;
+
+pub(super) fn router() -> OpenApiRouter<NodeHandle> {
+    OpenApiRouter::new().routes(routes!(services, publish)).routes(routes!(withdraw))
+}
+
+/// Lists the service instances of all members, with their health.
+#[utoipa::path(get, path = "/services", tag = "cluster", responses(
+    (status = 200, description = "The instances, ordered by node, service name and ID", body = InstanceList),
+))]
+async fn services(State(node): State<NodeHandle>) -> Result<Json<InstanceList>, Failure> {
+    Ok(Json(InstanceList::new(node.catalog().await?.instances.clone())))
+}
+
+/// Registers a service instance on this node, or replaces the one with the same ID.
+#[utoipa::path(post, path = "/services", tag = "cluster", request_body = InstanceBody, responses(
+    (status = 200, description = "All instances, and any warnings about the registration", body = InstanceList),
+    (status = 409, description = "The node's configuration declares this instance, or `persist` is set and the node has no data directory", body = Problem),
+    (status = 507, description = "The instance is registered, but is not on disk yet", body = Problem),
+))]
+async fn publish(
+    State(node): State<NodeHandle>,
+    Body(body): Body<InstanceBody>,
+) -> Result<Json<InstanceList>, Failure> {
+    let instance = Instance::from(body);
+    node.check_unreserved(&instance.id)?;
+    if instance.persist && node.disk().is_err() {
+        let detail =
+            "this node has no data directory; start it with --data-dir to keep instances across restarts";
+        return Err(problem(StatusCode::CONFLICT, "no-disk", "No data directory", detail));
+    }
+    let warnings = node.register(instance).await?.warnings;
+    let mut list = services(State(node)).await?;
+    list.warnings = warnings;
+    Ok(list)
+}
+
+/// Deregisters a service instance from this node.
+#[utoipa::path(delete, path = "/services/{name}", tag = "cluster", params(
+    ("name" = String, Path, description = "The instance's ID, percent-encoded. It defaults to the service's name"),
+), responses(
+    (status = 200, description = "The remaining instances", body = InstanceList),
+    (status = 404, description = "This node has no such instance", body = Problem),
+    (status = 409, description = "The node's configuration declares this instance", body = Problem),
+    (status = 507, description = "The instance is deregistered, but is still on disk", body = Problem),
+))]
+async fn withdraw(State(node): State<NodeHandle>, Named(id): Named) -> Result<Json<InstanceList>, Failure> {
+    node.check_unreserved(&id)?;
+    if node.deregister(&id).await? {
+        return services(State(node)).await;
+    }
+    let named = node.local_instances().await?.into_iter().filter(|instance| instance.service.name == id);
+    let ids: Vec<String> = named.map(|instance| instance.id).take(SUGGESTED_MAX).collect();
+    if ids.is_empty() {
+        return Err(no_such_service(&id));
+    }
+    let detail =
+        format!("no instance has the ID '{id}'; remove each instance by its ID, such as {}", ids.join(", "));
+    Err(problem(StatusCode::NOT_FOUND, "no-such-service", "No such service", detail))
+}
+
+impl From<InstanceError> for Failure {
+    fn from(error: InstanceError) -> Self {
+        match error {
+            InstanceError::Invalid(error) => PublishError::Invalid(error).into(),
+            InstanceError::Unknown(id) => no_such_service(&id),
+            InstanceError::Declared(_) => {
+                let title = "Service is declared in the configuration";
+                problem(StatusCode::CONFLICT, "declared-service", title, error.to_string())
+            }
+            InstanceError::Disk(why) => FlushError::Refused(why).into(),
+            InstanceError::Stopped(error) => error.into(),
+        }
+    }
+}
