@@ -64,7 +64,7 @@ fn row(service: &ServiceView) -> Html {
         Health::Down => (Tone::Bad, "down"),
     };
     html! {
-        <tr key={format!("{}/{}", service.node, service.name)} data-testid="live-service" data-health={word}>
+        <tr data-testid="live-service" data-health={word}>
             <td class="mono">{ one_line(&service.name) }</td>
             <td><Badge text={word} {tone} /></td>
             <td>{ one_line(service.node.as_str()) }</td>
