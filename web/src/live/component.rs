@@ -1,5 +1,6 @@
-//! The Live place: holds the session and the user's choices, and repaints its text at most ten times a second. What
-//! is known and when to dial is decided by the pure parts; what each panel shows, by the panels.
+//! The root component of Live. It owns the session and the UI state, and re-renders incoming data at most ten
+//! times per second. `model` tracks the cluster's state, `dial` decides when to connect, and each panel
+//! renders its own content.
 
 use super::component_actions::{RECENTS_KEY, listen_to_keys};
 use super::dial::address::NodeAddress;
@@ -39,34 +40,35 @@ use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
 use yew::prelude::*;
 
-/// How often text may be repainted, in milliseconds.
+/// Minimum interval between re-renders for incoming data, in milliseconds.
 const REPAINT_EVERY_MS: u32 = 100;
 
-/// How often ages and countdowns are repainted when nothing else changed, in milliseconds.
+/// Interval at which ages and countdowns are re-rendered if nothing else has changed, in milliseconds.
 pub(super) const AGE_EVERY_MS: u64 = 500;
 
-/// How much time the space-time view shows at first, in microseconds.
+/// Initial time window of the sequence diagram, in microseconds.
 const WINDOW_US: u64 = 16_000_000;
 
-/// Where it is stored whether times are shown in UTC.
+/// Storage key of the preference for showing times in UTC.
 const UTC_KEY: &str = "rumormill.utc";
 
-/// What is said where nothing can be played.
+/// Title of the notice that appears if no recording could be created.
 const UNPLAYED: &str = "Nothing to replay";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
-    /// What the address of the page says, as [`Link`] reads it; empty if it says nothing.
+    /// Live's URL query, in the format that [`Link`] parses. It may be empty.
     pub query: AttrValue,
-    /// The node that served this page, if one did: `ws://host:port`.
+    /// The address of the node that served the dashboard, if any, as `ws://host:port`.
     pub own_node: Option<AttrValue>,
-    /// Call with what the address is to say, and whether that is a step that Back takes back.
+    /// Called with a new URL query, and whether the change should add a browser history entry.
     pub on_query: Callback<(AttrValue, bool)>,
-    /// Call with a cluster that is to be simulated.
+    /// Called with a copy of the cluster to open in the Lab.
     pub on_what_if: Callback<Rc<Handoff>>,
-    /// Call with a recording that is to be played.
+    /// Called with a recording to open in Replay.
     pub on_file: Callback<File>,
-    /// Is it the place in sight? Otherwise it keeps its state and paints nothing.
+    /// Whether Live is the visible section of the dashboard. While hidden, it keeps its state and does
+    /// not repaint.
     pub active: bool,
     pub is_dark: bool,
 }
@@ -74,30 +76,30 @@ pub struct LiveProps {
 #[derive(Debug)]
 pub struct Live {
     pub(super) session: Session,
-    /// What is handed on, while that dialog is open.
+    /// The state of the share dialog, while it is open.
     pub(super) sharing: Option<Sharing>,
-    /// Is what the members remember to be saved, rather than played?
+    /// Whether the recording that is being collected will be saved as a file instead of opened in Replay.
     pub(super) saves_past: bool,
-    /// The picture's canvas.
+    /// The canvas of the cluster diagram.
     pub(super) picture: NodeRef,
     pub(super) tab: Tab,
     pub(super) writes_as_tab: bool,
-    /// Are the other members asked what happens at them?
+    /// Whether the other members are polled for their events.
     pub(super) from_all: bool,
     pub(super) filter: Filter,
     pub(super) is_configuring: bool,
-    /// Is the place in sight?
+    /// Whether Live is the visible section of the dashboard.
     pub(super) is_active: bool,
-    /// Which moment is shown.
+    /// The playback state of the timeline.
     pub(super) time: Time,
-    /// It, if it is not the present.
+    /// The past state that is displayed, or `None` in live mode.
     pub(super) past: Option<Past>,
-    /// Are times shown in UTC, and not as the user's clock has them?
+    /// Whether times are shown in UTC instead of local time.
     pub(super) is_utc: bool,
     pub(super) is_helping: bool,
-    /// Where the focus goes once it is there.
+    /// The HTML `id` of the element to focus after the next render.
     pub(super) focus: Option<&'static str>,
-    /// Has it been looked whether this tab was a member before it was loaded again?
+    /// Whether Live has already checked if this tab was a member before the page was reloaded.
     pub(super) is_resumed: bool,
     pub(super) typed: String,
     pub(super) error: Option<AttrValue>,
@@ -105,36 +107,39 @@ pub struct Live {
     pub(super) is_remembered: bool,
     pub(super) selected: Option<NodeId>,
     pub(super) shown: ViewKind,
-    /// How much time the space-time view shows, in microseconds.
+    /// Time window of the sequence diagram, in microseconds.
     pub(super) window_us: u64,
-    /// The key of which it is shown who has what stands there.
+    /// The key that the user chose to track. The diagram shows which members have it.
     pub(super) sought: Option<String>,
-    /// What could not be made of the cluster for another place, and why.
+    /// The title and text of the notice for a failed replay or a failed switch to another member.
     pub(super) unmade: Option<(&'static str, AttrValue)>,
-    /// What the address was told and what has not come back yet, oldest first.
+    /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
     pub(super) told: VecDeque<AttrValue>,
     pub(super) beside: Beside,
-    /// Have the keys the whole width?
+    /// Whether the key list uses the full width.
     pub(super) is_wide: bool,
-    /// How far the bar goes back, if further than the page has watched.
+    /// Length of the extended timeline in hours, or `None` to show only this tab's history.
     pub(super) hours: Option<u64>,
-    /// Are the buttons for single steps in sight?
+    /// Whether the timeline's step buttons are visible.
     pub(super) steps: bool,
     pub(super) fallback: Fallback,
-    /// The node that fell silent, while it is to be said that another one is observed; and since when, by that one's clock.
+    /// While the failover notice is shown: the node that became unresponsive, and the time of the failover in
+    /// microseconds on the new node's clock.
     pub(super) moved_from: Option<(NodeId, u64)>,
-    /// Has the user read that the observed node reaches few?
+    /// Whether the user has dismissed the warning that the observed node may be partitioned.
     pub(super) knows_minority: bool,
-    /// The address that was observed until the user chose another member: if that one does not let the page in, it goes
-    /// back.
+    /// The address that was observed before the user chose another member. Live returns to it if the new
+    /// connection fails.
     pub(super) back_to: Option<String>,
-    /// Where the page has reached nodes, by their own addresses: a tunnel leads to them by another one.
+    /// Maps each node's advertised address to the address at which the dashboard reached it. The two differ
+    /// behind a tunnel.
     pub(super) reached: ordered::Map<AttrValue, AttrValue>,
-    /// Does the focus go to the picture once there is one? The field in which it was goes away then.
+    /// Whether to focus the diagram once the connection succeeds, because the focused address field
+    /// disappears then.
     is_dialling: bool,
-    /// Was a member or a panel chosen, so that it has to come in sight?
+    /// Whether the side panel must be scrolled into view, because the user selected a member or a panel.
     is_pointed: bool,
-    /// Is the address of another node wanted, though one is connected?
+    /// Whether the address field is shown despite a live connection, so that the user can enter another node.
     pub(super) is_elsewhere: bool,
     pub(super) painted: (Revisions, u64),
     pub(super) is_dirty: bool,
@@ -209,11 +214,11 @@ impl Component for Live {
             self.told.clear();
         }
         if props.query != old.query && self.is_echo(&props.query) {
-            // What the place said itself comes back, perhaps after it has said more.
+            // Ignore a query that Live emitted itself. It may have emitted newer ones since.
         } else if props.query != old.query && !props.query.is_empty() {
             self.follow(&Link::parse(&props.query), ctx);
         } else if props.active && !old.active {
-            // Whoever comes back finds the place as it was, and the address says so.
+            // When the user returns to Live, keep its state and restore the matching URL.
             self.tell(ctx, false);
         }
         if props.own_node != old.own_node {
@@ -315,7 +320,7 @@ impl Component for Live {
             Msg::Moved => self.moved_from = None,
             Msg::Message(message) => self.session.look_at(message),
             Msg::MessageOfPicture(message) => {
-                // It is told among the events.
+                // The message's details are shown in the events panel.
                 self.beside = Beside::Events;
                 self.session.look_at(message);
             }
@@ -400,7 +405,7 @@ impl Live {
             });
             match file {
                 Ok(file) if is_active => ctx.props().on_file.emit(file),
-                // Whoever has gone elsewhere meanwhile is not called back.
+                // Do not open Replay if the user has left Live in the meantime.
                 Ok(_) => {}
                 Err(why) => {
                     let words = format!("No recording could be made of what the members remember: {why}.");
@@ -414,7 +419,8 @@ impl Live {
         if let Time::Behind(_) = self.time {
             self.is_dirty |= self.set_time(self.time);
         }
-        // Another node that is observed begins a book of its own. Of no key in particular, the latest write is shown.
+        // Set the tracked key on every tick, because switching nodes resets it. Without a chosen key, track
+        // the most recently written one.
         let latest = self.session.model().view.borrow().latest.clone();
         self.session.seek(self.sought.as_ref().or(latest.as_ref()).map(String::as_str));
         if is_active {
@@ -435,7 +441,7 @@ impl Live {
         is_active && (is_new || is_old || self.is_dirty)
     }
 
-    /// Goes where the address leads.
+    /// Applies the state in a URL, and connects to its node if that is not the current one.
     fn follow(&mut self, link: &Link, ctx: &Context<Self>) {
         (self.shown, self.selected) = (link.shown, link.selected.clone());
         if self.selected.is_some() {
@@ -451,14 +457,14 @@ impl Live {
         }
     }
 
-    /// What is in sight, for an address.
+    /// Returns the current state in the form that is stored in the URL.
     pub(super) fn link(&self) -> Link {
         let node = self.session.connection().address().map(NodeAddress::label);
         let (key, selected) = (self.sought.clone(), self.selected.clone());
         Link { node, shown: self.shown, key, selected }
     }
 
-    /// Did the place say this itself?
+    /// Returns `true` if Live emitted this query itself. If so, removes it and all older queries from `told`.
     fn is_echo(&mut self, query: &AttrValue) -> bool {
         let at = self.told.iter().position(|told| told == query);
         if let Some(at) = at {
@@ -467,7 +473,8 @@ impl Live {
         at.is_some()
     }
 
-    /// Has the address say what is in sight; as a step that Back takes back?
+    /// Updates the URL to match the current state. If `is_step` is set, the change adds a browser
+    /// history entry.
     pub(super) fn tell(&mut self, ctx: &Context<Self>, is_step: bool) {
         let query: AttrValue = self.link().to_string().into();
         if self.told.back().unwrap_or(&ctx.props().query) != &query {
@@ -476,7 +483,7 @@ impl Live {
         ctx.props().on_query.emit((query, is_step));
     }
 
-    /// Asks all members that can be asked for all that they remember.
+    /// Requests the full trace of every member that can be queried.
     pub(super) fn ask_past(&mut self) {
         let members = self.configurable();
         self.session.ask_past(&members);

@@ -1,5 +1,5 @@
-//! What the Live place does when it is asked to: dial, join, write, answer to keys, remember. When that is, the place
-//! decides; what comes of it shows in the session.
+//! The actions of the `Live` component: connecting, joining the cluster, writing, handling shortcuts and
+//! storing recent addresses. `component.rs` decides when they run, and the session holds their results.
 
 use super::component::Live;
 use super::dial::{read, recents};
@@ -13,7 +13,8 @@ use rumormill_api::exact::{Command, Reply};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
 
-/// Most addresses that the tab's member tries to join through: the observed node, and two in case that it goes.
+/// Maximum number of seed addresses for this tab's member: the observed node, and two others in case
+/// it fails.
 const JOIN_AT_MAX: usize = 3;
 
 pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
@@ -38,7 +39,8 @@ impl Live {
         }
     }
 
-    /// Looks through another node without being asked: what the user typed stays no step to go back to.
+    /// Switches to another node automatically. Unlike a switch that the user requests, this adds no browser
+    /// history entry.
     pub(super) fn look_through(&mut self, text: &str, ctx: &Context<Self>) {
         if let Ok(address) = read(text) {
             self.typed = address.label();
@@ -69,7 +71,7 @@ impl Live {
         true
     }
 
-    /// The members that could be configured, the observed node in front.
+    /// Returns the members that can be queried and configured, with the observed node first.
     pub(super) fn configurable(&self) -> Vec<NodeId> {
         let view = self.session.model().view.borrow();
         let mut members: Vec<_> = around::asked(view.members.values()).map(|member| &member.view).collect();
@@ -77,7 +79,7 @@ impl Live {
         members.into_iter().map(|member| member.id.clone()).collect()
     }
 
-    /// Joins the cluster in sight: behind the observed node, or another member if that one is gone.
+    /// Joins the cluster as a browser client through the observed node, with other members as fallbacks.
     pub(super) fn join(&mut self) {
         let view = self.session.model().view.borrow();
         let (Some(status), Some(address)) = (&view.status, self.session.connection().address()) else {
@@ -97,7 +99,7 @@ impl Live {
         self.tab.join(cluster, at, tuning);
     }
 
-    /// A tab that was a member is one again after it was loaded again.
+    /// Rejoins the cluster if this tab was a member before the page was reloaded.
     pub(super) fn resume(&mut self) {
         if self.is_resumed || !self.session.connection().is_live() {
             return;
@@ -111,7 +113,7 @@ impl Live {
     }
 
     pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) {
-        // Whoever writes does it now, and wants to see what comes of it.
+        // A write applies to the present, so return to live mode to show its result.
         self.turn(Turn::Follow);
         if !self.writes_as_tab {
             self.session.ask(ask, ttl_ms);
@@ -124,7 +126,8 @@ impl Live {
         }
     }
 
-    /// Fills an empty address field with the likeliest address.
+    /// Fills an empty address field with the node that served the dashboard, or else the most recently
+    /// used address.
     pub(super) fn suggest(&mut self, own_node: Option<&str>) {
         if self.typed.is_empty() {
             let own = own_node.and_then(|node| read(node).ok()).map(|address| address.label());
@@ -132,7 +135,7 @@ impl Live {
         }
     }
 
-    /// An address is worth remembering once a node has spoken there.
+    /// Adds the current address to the recent addresses once a node has responded there.
     pub(super) fn remember(&mut self) {
         if self.is_remembered || !self.session.connection().is_live() {
             return;
@@ -140,13 +143,13 @@ impl Live {
         self.is_remembered = true;
         if let Some(address) = self.session.connection().address() {
             self.recents = recents::with(&self.recents, &address.label());
-            // Where storage is denied the list lasts for this visit.
+            // If the browser denies storage, the list lasts only until the page is closed.
             page::store(RECENTS_KEY, &recents::to_text(&self.recents));
         }
     }
 }
 
-/// Hears keys while the place is in sight.
+/// Installs the listener for keyboard shortcuts, which apply only while Live is visible.
 pub(super) fn listen_to_keys(ctx: &Context<Live>) -> Listener {
     let link = ctx.link().clone();
     page::on_key(move |key| {

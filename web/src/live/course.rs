@@ -1,23 +1,24 @@
-//! The course of a live cluster, as the scale of the bar of time: which part of the members was in sync over the last
-//! minutes, as paths of an SVG, and for which marks there is room for words. Pure.
+//! The background of the timeline: an SVG curve of the fraction of members that were in sync, and the
+//! placement of the marks' labels.
 
 use super::model::history::Mark;
 use crate::draw::chart::{Plot, path};
 use crate::ui::time_bar::scale;
 use yew::{Html, html};
 
-/// How much of the bar a letter takes, in percent, on a screen for which there are words.
+/// Width of one label character, in percent of the timeline, on a screen that is wide enough to show labels.
 const LETTER: f64 = 0.65;
 
-/// Paths in the box of [`Plot::in_svg`]. They break where nobody spoke.
+/// SVG paths in the coordinates of [`Plot::in_svg`]. They have gaps where the dashboard was disconnected.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Curve {
     pub line: String,
-    /// The area below it.
+    /// The filled area below `line`.
     pub area: String,
 }
 
-/// The curve from `start_us` to `now_us`. Each part holds until the next one.
+/// Builds a step curve from `start_us` to `now_us`. Each item of `parts` is a time and a fraction that
+/// applies until the next item; `None` starts a gap.
 pub(super) fn curve(parts: impl Iterator<Item = (u64, Option<f32>)>, start_us: u64, now_us: u64) -> Curve {
     let plot = Plot::in_svg(now_us.saturating_sub(start_us));
     let (mut curve, mut stretch) = (Curve::default(), Vec::new());
@@ -34,7 +35,8 @@ pub(super) fn curve(parts: impl Iterator<Item = (u64, Option<f32>)>, start_us: u
     curve
 }
 
-/// A curve that ends now, with a slider and marks over it.
+/// Renders the timeline's curve with the slider and marks on top. `of` is its accessible label, and `start`
+/// labels its left end.
 pub(super) fn html(curve: Curve, of: &'static str, slider: Html, marks: Html, start: String) -> Html {
     let curve = html! {
         <>
@@ -49,7 +51,8 @@ pub(super) fn html(curve: Curve, of: &'static str, slider: Html, marks: Html, st
     scale(curve, slider, marks)
 }
 
-/// What a mark says, and whether there is room for it behind the last one that was said. Places are in percent.
+/// Returns a mark's label, and whether the label fits at position `at`. `free_from` is the end of the
+/// previous label, and advances if this one fits. Positions are in percent of the timeline.
 pub(super) fn words(mark: &Mark, at: f64, free_from: &mut f64) -> (String, bool) {
     let words = match mark {
         Mark::DownWithOthers(id) => format!("{id} and more down"),

@@ -1,4 +1,4 @@
-//! Made-up statuses, members and records for the tests of this folder.
+//! Sample statuses, members, entries and server messages for Live's tests.
 
 use rumormill_api::exact::{EntryView, ServerMessage};
 use rumormill_api::{MemberView, Protection, ReportView, StatusView, StoreView, Totals};

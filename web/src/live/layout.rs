@@ -1,5 +1,5 @@
-//! What stands where in Live: the controls, the picture, the panel beside it. It hands each part what it shows; what a
-//! control does is the place's business.
+//! The layout of Live: the controls, the cluster diagram and the side panel. This module passes each part its
+//! data, and the `Live` component handles the resulting messages.
 
 use super::component::{AGE_EVERY_MS, Live};
 use super::member::MemberRow;
@@ -18,19 +18,19 @@ use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};
 use yew::prelude::*;
 
 impl Live {
-    /// Does a list take the whole width, in place of the picture?
+    /// Returns `true` if a full-width list replaces the diagram.
     fn is_list(&self) -> bool {
         matches!((self.beside, self.is_wide), (Beside::Keys, true) | (Beside::Members | Beside::Services, _))
     }
 
-    /// Brings the picture back, if a list stands in its place.
+    /// Restores the diagram if a list has replaced it.
     pub(super) fn show_picture(&mut self) {
         if self.is_list() {
             (self.beside, self.is_wide) = (Beside::Keys, false);
         }
     }
 
-    /// The controls of the whole place.
+    /// Renders the Share and Help buttons of the top bar.
     pub(super) fn controls(&self, ctx: &Context<Self>) -> Html {
         html! {
             <>
@@ -43,8 +43,8 @@ impl Live {
         }
     }
 
-    /// The picture and the panel beside it, once a node has spoken. Panels that are not in sight stay on the page: they
-    /// go on following what they show.
+    /// Renders the diagram and the side panel, once the first snapshot has arrived. Hidden panels stay
+    /// mounted, so that they keep tracking their data.
     pub(super) fn panels(&self, ctx: &Context<Self>, view: &View, is_stale: bool) -> Html {
         let link = ctx.link();
         let model = self.shown_model();
@@ -106,7 +106,7 @@ impl Live {
         row.html(&self.tab)
     }
 
-    /// The ways to all that is not at hand.
+    /// Renders the links to the other panels and actions.
     fn ways(&self, ctx: &Context<Self>, view: &View) -> Html {
         let link = ctx.link();
         let beside = |what| link.callback(move |_: MouseEvent| Msg::Beside(what));
@@ -131,17 +131,17 @@ impl Live {
     }
 }
 
-/// A label, with how many things behind it want attention.
+/// Renders a link's label, with the number of items that need attention if there are any.
 fn marked(label: &'static str, count: usize, what: &str) -> Html {
     html! { <>{ label } if count > 0 { <b class="way-count num" title={format!("{count} {what}")}>{ count }</b> }</> }
 }
 
-/// The button that leads back to the keys.
+/// Renders the button that returns to the key list.
 fn back(ctx: &Context<Live>) -> Html {
     ui::back("live-back", ctx.link().callback(|()| Msg::Beside(Beside::Keys)))
 }
 
-/// What stands where no node has spoken yet.
+/// Renders the placeholder that is shown until the first snapshot arrives.
 pub(super) fn welcome(is_trying: bool) -> Html {
     if is_trying {
         return html! {

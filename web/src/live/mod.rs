@@ -1,6 +1,9 @@
-//! The Live place: a window on a real cluster, through one of its nodes. Each room uses only those above it: how the page comes
-//! to a node, what it knows, the pictures, the panels. Pictures and panels see the session, which joins the first two; the other
-//! files here join them all.
+//! Live, the section of the dashboard that shows a running cluster through one of its nodes (the
+//! observed node).
+//!
+//! The directories are layered, and each uses only those before it: `dial` (connecting to a node), `model`
+//! (the known state), `picture` (the cluster diagram) and `panel`. `session` combines the first two, and
+//! supplies the diagram and the panels with data. The remaining files connect all these parts.
 
 pub mod dial;
 pub mod model;

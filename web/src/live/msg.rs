@@ -1,4 +1,4 @@
-//! All that can be asked of the Live place.
+//! The messages of the `Live` component.
 
 use super::member;
 use super::model::at_risk::Run;
@@ -13,29 +13,29 @@ use rumormill_api::exact::Command;
 use rumormill_core::NodeId;
 use serde_json::{Map, Value};
 
-/// What stands beside the picture.
+/// The panel that is shown next to the cluster diagram.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Beside {
-    /// Keys and counters, and the ways to all else.
+    /// The key list, the write form and the links to the other panels.
     #[default]
     Keys,
-    /// The selected member.
+    /// The details of the selected member.
     Member,
-    /// All members, as a list.
+    /// The table of all members.
     Members,
-    /// How the latest write spread.
+    /// The propagation of the latest write.
     Spread,
     Events,
-    /// What programs say of themselves.
+    /// The members' services and their health.
     Services,
-    /// Messages and bytes.
+    /// The observed node's message and byte rates.
     Traffic,
-    /// This tab as a member.
+    /// This tab's membership status and controls.
     Tab,
 }
 
 impl Beside {
-    /// In a word, for styles and tests.
+    /// Returns a one-word name of the panel, for CSS and tests.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Keys => "keys",
@@ -50,88 +50,88 @@ impl Beside {
     }
 }
 
-/// What the user or the session tells the place.
+/// A user action or session event that the `Live` component handles.
 #[derive(Debug)]
 pub enum Msg {
-    /// The socket or a probe said something, in this turn of the session.
+    /// An event from a socket or an HTTP probe, with the sequence number of its source.
     Word(u64, Word),
-    /// A tenth of a second passed.
+    /// The periodic timer fired, which happens ten times per second.
     Tick,
-    /// The address field changed.
+    /// The text in the address field changed.
     Typed(String),
-    /// Connect to what the field holds.
+    /// Connects to the address in the address field.
     Connect,
-    /// Connect to this address, as a person or a node wrote it.
+    /// Connects to the given address, which has not been parsed yet.
     ConnectTo(String),
     Disconnect,
-    /// Try again at once.
+    /// Retries the connection immediately.
     Now,
-    /// Another tab has given what opens sockets.
+    /// Another tab has shared its access token.
     LetIn,
-    /// It is known that the cluster is another one.
+    /// Dismisses the notice that a different cluster now responds at the address.
     AcceptCluster,
-    /// It is known that the observed node reaches few.
+    /// Dismisses the warning that the observed node may be partitioned.
     AcceptMinority,
-    /// It is known that writes of this run may be lost.
+    /// Dismisses the warning that writes of this node generation may be lost.
     AcceptLoss(Run),
-    /// Look at this member; none looks at the observed node.
+    /// Selects a member, or clears the selection.
     Select(Option<NodeId>),
-    /// Show the members so.
+    /// Switches the diagram to the given view.
     Show(ViewKind),
-    /// Show so much time, in microseconds.
+    /// Sets the time window of the sequence diagram, in microseconds.
     Window(u64),
-    /// Colour members by who has what stands under this key, or by nothing of the kind.
+    /// Sets the tracked key, by which members are coloured. `None` tracks the most recently written key.
     Seek(Option<String>),
     Beside(Beside),
-    /// Give the keys the whole width, or no longer.
+    /// Toggles whether the key list uses the full width.
     Wide,
-    /// Let the bar go back so many hours, or as far as the page has watched.
+    /// Extends the timeline to this many hours. `None` shows only this tab's history.
     Hours(Option<u64>),
-    /// Show the buttons for single steps, or no longer.
+    /// Shows or hides the timeline's step buttons.
     Steps,
-    /// Type the address of another node.
+    /// Shows the address field, so that the user can connect to another node.
     Elsewhere,
-    /// Stay with this one.
+    /// Hides the address field and stays connected to the current node.
     Here,
-    /// Ask the node to write, or the tab's member; perhaps with a time to live, in milliseconds.
+    /// Sends a write to the observed node or to this tab's member, with an optional TTL in milliseconds.
     Command((Command, Option<u64>)),
-    /// The worker of the tab's member said something, in this turn.
+    /// An event from the worker of this tab's member, with that worker's sequence number.
     Tab(u64, member::Word),
-    /// Let this tab be a member.
+    /// Joins the cluster with this tab as a member.
     Join,
-    /// Let this tab's member leave.
+    /// Makes this tab's member leave the cluster.
     Leave,
-    /// Let this tab's member write, rather than the node.
+    /// Sets whether writes go through this tab's member instead of the observed node.
     WriteAsTab(bool),
-    /// Simulate a cluster like the one in sight.
+    /// Copies the observed cluster into the Lab.
     WhatIf,
-    /// Play what the members remember.
+    /// Collects the members' traces and opens them in Replay.
     Replay,
-    /// It is known what could not be made for another place.
+    /// Dismisses the notice for a failed replay or a failed switch to another member.
     Unmade,
-    /// It is known that another node is observed.
+    /// Dismisses the failover notice.
     Moved,
-    /// Look at this message, or at none.
+    /// Opens the details of a gossip message, or closes them.
     Message(Option<Message>),
-    /// Look at this one, which was pointed at in the picture.
+    /// Opens the details of a gossip message that the user clicked in the diagram.
     MessageOfPicture(Option<Message>),
-    /// Ask the other members what happens at them, or no longer.
+    /// Sets whether the other members are polled for their events.
     FromAll(bool),
     Filter(FilterEdit),
-    /// Look at another moment.
+    /// Performs an action on the timeline.
     Turn(Turn),
     Key(Intent),
-    /// The user hands on what is in sight.
+    /// Performs an action of the share dialog.
     Share(share::Intent),
-    /// A copy was made, or denied.
+    /// Reports whether copying to the clipboard succeeded.
     Copied(share::Copied),
     Help(bool),
-    /// Show times in UTC, or no longer.
+    /// Toggles between UTC and local time.
     Utc,
-    /// Let single keys work, or not.
+    /// Enables or disables single-key shortcuts.
     Keys(bool),
-    /// Show how the node is configured, or no longer.
+    /// Opens or closes the configuration dialog.
     Configure(bool),
-    /// Change the configuration of these members.
+    /// Applies configuration changes to the given members.
     Tune(Vec<NodeId>, Map<String, Value>),
 }

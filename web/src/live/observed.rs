@@ -1,6 +1,6 @@
-//! Through whom the cluster is seen, when that changes by itself: back to the node before if a chosen one does not let the
-//! page in, and on through another one if the observed one is silent; and what is said of it. When that is due is told by
-//! [`super::dial::fallback`].
+//! Automatic changes of the observed node, and the notices about the connection. Live returns to the previous
+//! node if it cannot connect to a chosen one, and fails over if the observed node is unresponsive.
+//! [`super::dial::fallback`] decides when to fail over.
 
 use super::component::Live;
 use super::dial::address::NodeAddress;
@@ -17,11 +17,11 @@ use crate::{
 use rumormill_core::{NodeId, Status};
 use yew::prelude::*;
 
-/// How long the notice of another observed node stays, in microseconds.
+/// Maximum time for which the failover notice is shown, in microseconds.
 const MOVED_FOR_US: u64 = 15_000_000;
 
 impl Live {
-    /// What is wrong with the connection, and what came of it.
+    /// Renders the notices about connection failures and their consequences.
     pub(super) fn notices(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Html {
         let (link, connection) = (ctx.link(), self.session.connection());
         let notice = |title: String, words: String, testid: &'static str, onclose: Callback<()>| {
@@ -53,8 +53,9 @@ impl Live {
         html! { <div class="live-trouble">{ trouble }{ cluster }{ moved }{ minority }{ unmade }{ for at_risk }</div> }
     }
 
-    /// The members and where the page reaches them: where it did before, or else where other nodes do. Whoever is down for
-    /// a node that is silent now comes last: that node may have been cut off.
+    /// Returns the members that the dashboard can connect to, each with the address that worked before, or
+    /// else its advertised address. While disconnected, members marked as down are appended, because the
+    /// observed node may have been the partitioned one.
     pub(super) fn reachable(&self, view: &View) -> Vec<(NodeId, AttrValue)> {
         let mut members = status::addressed_members(view, Status::is_active);
         if !view.is_current() {
@@ -63,7 +64,7 @@ impl Live {
         members.into_iter().map(|(id, at)| (id, self.reached.get(&at).cloned().unwrap_or(at))).collect()
     }
 
-    /// Goes back to the node that was observed when the chosen one cannot be.
+    /// Returns to the previously observed node if connecting to the chosen one has failed.
     pub(super) fn go_back(&mut self, ctx: &Context<Self>) {
         let connection = self.session.connection();
         let trouble = connection.trouble().map(|why| (why, connection.address().map(NodeAddress::label)));
@@ -79,7 +80,8 @@ impl Live {
         }
     }
 
-    /// Goes on through another member when the observed node is silent, unless its past is being looked at.
+    /// Fails over to another member if the observed node is unresponsive, unless the user is viewing
+    /// the past.
     pub(super) fn go_on(&mut self, ctx: &Context<Self>) {
         let (connection, now_ms) = (self.session.connection(), clock_ms());
         let late_ms = connection.late_ms(now_ms);
@@ -94,7 +96,8 @@ impl Live {
             if let Some(lost) = self.fallback.on_word(observed) {
                 (self.moved_from, self.is_dirty) = (Some((lost, view.told_at().0)), true);
             }
-            // It is back once it has reported to this one.
+            // Hide the notice once the lost node has reported to the new observed node, or when the
+            // notice expires.
             let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
             self.moved_from.take_if(|(lost, since_us)| {
                 reported_us(lost) > Some(*since_us) || view.told_at().0 > *since_us + MOVED_FOR_US

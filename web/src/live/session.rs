@@ -1,5 +1,5 @@
-//! One live connection: the policy, the socket and what came of it, tied together. It decides nothing of its own and
-//! shows nothing.
+//! A session with the observed node. It connects the connection state machine to the socket, and applies the
+//! node's messages to the model. It contains no connection policy and renders nothing.
 
 use super::dial::address::NodeAddress;
 use super::dial::connection::{Connection, Happened, Todo};
@@ -21,79 +21,86 @@ use serde_json::{Map, Value};
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 use yew::{Callback, platform::spawn_local};
 
-/// A write that reaches its node later is refused, in microseconds. By then the page has gone on through another member, and
-/// the user may have written something else.
+/// Deadline for a write to reach the node, in microseconds. A later write is rejected, because the dashboard
+/// may have failed over by then and the user may have written a newer value.
 const WRITE_WITHIN_US: u64 = 5_000_000;
 
-/// The page sees so much of the time between two ticks at most, in milliseconds; what is beyond it missed. A tab in the
-/// background has a tick a second, or one a minute after some time.
+/// Longest normal interval between two ticks, in milliseconds. Any excess counts as time for which the tab
+/// was suspended. A background tab ticks once per second, and later only once per minute.
 const SEEN_MOST_MS: u64 = 1_000;
 
-/// Messages that wait to be drawn at most; a picture of more would show nothing.
+/// Maximum number of messages queued for animation. More would obscure the diagram.
 const FLASHES_MAX: usize = 600;
 
-/// What the outside world said, to be handed back to [`Session::hear`].
+/// An event from a socket or an HTTP probe, which must be passed to [`Session::hear`].
 #[derive(Debug)]
 pub enum Word {
     Socket(SocketEvent),
-    /// This answers at the address.
+    /// The result of probing the address over HTTP.
     Found(Finding),
 }
 
-/// Everything that the components show, shared with them.
+/// A shared handle to the data that the components display.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Model {
-    /// What is known of the cluster.
+    /// The known state of the cluster.
     pub view: Rc<RefCell<View>>,
-    /// Messages that have not been drawn yet, with the time on the page's clock at which they happened.
+    /// The messages that are waiting to be animated, each with its time in milliseconds on the
+    /// browser's clock.
     pub flashes: Rc<RefCell<VecDeque<(f64, Flash)>>>,
-    /// For one of the past, when that was: on the page's clock, and on the observed node's.
+    /// For a model of the past, its time in milliseconds on the browser's clock and in microseconds on the
+    /// observed node's clock.
     then: Option<(u64, u64)>,
 }
 
 impl Model {
-    /// What was known at a moment of the past.
+    /// Creates a model of a past moment, which is `now_ms` on the browser's clock and `at_us` on the observed
+    /// node's clock.
     pub(super) fn of(view: View, now_ms: u64, at_us: u64) -> Self {
         Self { view: Rc::new(RefCell::new(view)), then: Some((now_ms, at_us)), ..Self::default() }
     }
 
-    /// The page's clock at the moment that is shown.
+    /// Returns the model's time on the browser's clock, which is the current time unless the model is of
+    /// the past.
     pub(super) fn now_ms(&self) -> u64 {
         self.then.map_or_else(clock_ms, |(now_ms, _)| now_ms)
     }
 
-    /// The observed node's clock at that moment, if it is past.
+    /// Returns the model's time on the observed node's clock, if the model is of the past.
     pub(super) fn past_us(&self) -> Option<u64> {
         self.then.map(|(_, at_us)| at_us)
     }
 }
 
-/// The same model, whatever is in it: its revisions tell what changed.
+/// Compares models by identity. Components detect changes to the contents through the view's
+/// revision counters.
 impl PartialEq for Model {
     fn eq(&self, other: &Self) -> bool {
         Rc::ptr_eq(&self.view, &other.view)
     }
 }
 
-/// A connection and what it brought.
+/// The connection to the observed node, and the data received through it.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     connection: Connection,
     model: Model,
     history: History,
     socket: Option<Socket>,
-    /// Counts sockets and probes, so that a late word of an earlier one is not taken for the present one's.
+    /// Sequence number of the current socket or probe, used to discard late events from earlier ones.
     turn: u64,
     on_word: Callback<(u64, Word)>,
-    /// When it last ticked, by the page's clock and by the system's.
+    /// Time of the last tick in milliseconds, on the browser's monotonic clock and on the wall clock.
     ticked_ms: Option<[u64; 2]>,
-    /// The cluster that was found at the present address, and the one that was found there before, if it was another.
+    /// The name of the cluster at the current address. `cluster_before` is the name of a different cluster
+    /// that responded there earlier.
     cluster: Option<String>,
     cluster_before: Option<String>,
 }
 
 impl Session {
-    /// No connection yet. What sockets say goes to `on_word`, which must hand it to [`Session::hear`].
+    /// Creates a disconnected session. Socket and probe events go to `on_word`, which must pass them
+    /// to [`Session::hear`].
     pub(super) fn new(on_word: Callback<(u64, Word)>) -> Self {
         Self { on_word, ..Self::default() }
     }
@@ -106,12 +113,12 @@ impl Session {
         &self.model
     }
 
-    /// What it brought in the last minutes.
+    /// Returns the history of the last few minutes.
     pub(super) fn history(&self) -> &History {
         &self.history
     }
 
-    /// Keeps what is known at this moment. Before the node's first word that is nothing, which is no moment.
+    /// Adds a snapshot of the current view to the history. Does nothing before the node has sent any data.
     pub(super) fn keep_moment(&mut self) {
         let view = self.model.view.borrow();
         if view.status.is_some() {
@@ -119,35 +126,38 @@ impl Session {
         }
     }
 
-    /// Look at this node from now on.
+    /// Connects to the node at `address`, replacing any current connection.
     pub(super) fn connect(&mut self, address: NodeAddress) {
         (self.cluster, self.cluster_before) = (None, None);
         self.handle(Happened::Wanted(address));
     }
 
-    /// The cluster that was found at the present address before, if there is another one now.
+    /// Returns the name of the cluster that previously responded at the current address, if a different one
+    /// responds now.
     pub(super) fn cluster_before(&self) -> Option<&str> {
         self.cluster_before.as_deref()
     }
 
-    /// The user knows that the cluster is another one.
+    /// Dismisses the notice that a different cluster responds at the address.
     pub(super) fn accept_cluster(&mut self) {
         self.cluster_before = None;
     }
 
-    /// Do not wait for the next try.
+    /// Retries the connection immediately.
     pub(super) fn now(&mut self) {
         self.handle(Happened::Now);
     }
 
-    /// End the connection; what it brought stays.
+    /// Disconnects, keeping the data received so far.
     pub(super) fn end(&mut self) {
         self.handle(Happened::Ended);
     }
 
-    /// Time passed. How much of it the page missed, in milliseconds.
+    /// Advances the connection's timers. Returns the time for which the tab was suspended since the last
+    /// tick, in milliseconds.
     pub(super) fn tick(&mut self) -> u64 {
-        // While a machine sleeps, the page's clock stands still on most systems.
+        // Check the wall clock too, because on most systems the monotonic clock stops while the
+        // machine sleeps.
         let now_ms = [clock_ms(), date_ms() as u64];
         let before_ms = self.ticked_ms.replace(now_ms).unwrap_or(now_ms);
         let passed_ms =
@@ -163,7 +173,7 @@ impl Session {
         missed_ms
     }
 
-    /// Asks the node to write. False if there is no connection to ask through.
+    /// Sends a write to the observed node. Returns `false` if there is no connection.
     pub(super) fn ask(&mut self, ask: Command, ttl_ms: Option<u64>) -> bool {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return false };
         let mut view = self.model.view.borrow_mut();
@@ -178,13 +188,14 @@ impl Session {
         if !send(socket, request, ttl_ms, takes_deadline.then_some(clock_us + WRITE_WITHIN_US)) {
             view.requests.interrupt();
         } else if let Some(status) = view.status.clone() {
-            // The node may end right after it has confirmed the write.
+            // Query the node's write count immediately, because the node may fail right after it acknowledges
+            // the write.
             send(socket, view.around.ask_made(&status, now_ms), None, None);
         }
         true
     }
 
-    /// Asks what is in sight and due of other members, through the observed node.
+    /// Sends the queries that are due for the displayed data, through the observed node.
     pub(super) fn look_around(&mut self, wants: Wants) {
         self.question(|view, now_ms| {
             let mut around = std::mem::take(&mut view.around);
@@ -195,7 +206,7 @@ impl Session {
         });
     }
 
-    /// From now on members are asked who has what stands under this key, or under none.
+    /// Sets or clears the tracked key, whose versions are queried from the members.
     pub(super) fn seek(&mut self, key: Option<&str>) {
         let mut view = self.model.view.borrow_mut();
         if view.around.seek(key) {
@@ -204,7 +215,7 @@ impl Session {
         }
     }
 
-    /// Asks the observed node how it is configured.
+    /// Queries the observed node's configuration.
     pub(super) fn ask_config(&mut self) {
         self.question(|view, now_ms| {
             let own = view.node().cloned();
@@ -212,7 +223,7 @@ impl Session {
         });
     }
 
-    /// Asks members for all that they remember.
+    /// Requests the full trace of each of `members`, for a recording.
     pub(super) fn ask_past(&mut self, members: &[NodeId]) {
         self.question(|view, now_ms| {
             let own = view.node().cloned();
@@ -220,10 +231,10 @@ impl Session {
         });
     }
 
-    /// Looks at a message, or at none, and asks about its other end.
+    /// Opens a gossip message and queries the node at its other end, or closes the message if it is `None`.
     pub(super) fn look_at(&mut self, message: Option<Message>) {
         if !self.connection.is_live() {
-            // Who cannot be asked tells nothing, and the end that is known stays.
+            // Without a connection the other end cannot be queried, so show only the known record.
             let mut view = self.model.view.borrow_mut();
             let told = Some(Err("there is no connection to ask through".to_owned()));
             view.around.message = message.map(|message| Looked { message, told });
@@ -237,7 +248,8 @@ impl Session {
         });
     }
 
-    /// The recording of what they remember, once they have told; or why there is none.
+    /// Returns the recording, or the reason why it could not be created, once the members' traces have
+    /// been collected.
     pub(super) fn take_past(&mut self) -> Option<Result<String, String>> {
         let mut view = self.model.view.borrow_mut();
         let past = view.around.past.take_if(|past| past.is_done(clock_ms()))?;
@@ -246,7 +258,7 @@ impl Session {
         Some(through.ok_or_else(lost).and_then(|(status, through)| past.recording(&status.cluster, through)))
     }
 
-    /// Asks members to change their configuration.
+    /// Sends configuration `changes` to each of `members`.
     pub(super) fn tune(&mut self, members: Vec<NodeId>, changes: &Map<String, Value>) {
         self.question(|view, now_ms| view.around.tune(members, changes, now_ms));
     }
@@ -256,26 +268,26 @@ impl Session {
         let mut view = self.model.view.borrow_mut();
         for request in questions(&mut view, clock_ms()) {
             view.revisions.around += u64::from(matches!(request.command, Command::Configure { .. }));
-            // If it is not sent, the connection is lost, and that is told by itself.
+            // A send fails only if the connection is lost, which the socket reports separately.
             send(socket, request, None, None);
         }
     }
 
-    /// Notes what is asked of someone else than the node. The number of the request.
+    /// Records a write that goes to this tab's member instead of the observed node. Returns its request ID.
     pub(super) fn note(&mut self, ask: Command) -> u64 {
         let mut view = self.model.view.borrow_mut();
         view.revisions.requests += 1;
         view.requests.ask(ask, clock_ms()).id
     }
 
-    /// Notes what came of a request that was not asked of the node.
+    /// Records the outcome of a write that went to this tab's member.
     pub(super) fn noted(&mut self, id: u64, outcome: Reply) {
         let mut view = self.model.view.borrow_mut();
         view.revisions.requests += 1;
         view.requests.answer(id, outcome, clock_ms());
     }
 
-    /// Takes in a word of the present socket or probe; one of an earlier turn is stale.
+    /// Processes an event from the current socket or probe. Events from earlier ones are discarded.
     pub(super) fn hear(&mut self, turn: u64, word: Word) {
         if turn != self.turn {
             return;
@@ -342,7 +354,8 @@ impl Session {
         }
     }
 
-    /// A node that still speaks when the page turns away from it is not lost.
+    /// Marks a deliberate disconnect in the event feed if the node was still responsive, so that it is not
+    /// listed as a lost connection.
     fn note_choice(&self, happened: &Happened, now_ms: u64) {
         let speaks = self.connection.is_live() && self.connection.late_ms(now_ms).is_none();
         if speaks && matches!(happened, Happened::Wanted(_) | Happened::Ended) {
@@ -393,7 +406,7 @@ fn send(
     socket.send(&serde_json::to_string(&request).expect("a request is plain data"))
 }
 
-/// The page's clock in whole milliseconds.
+/// Returns the time on the browser's monotonic clock, in whole milliseconds.
 pub(super) fn clock_ms() -> u64 {
     now_ms() as u64
 }

@@ -1,4 +1,5 @@
-//! How Live hands on what is in sight: it makes the link and the files, and asks the members for the recording.
+//! Live's share dialog. It creates a link to the current view, exports files, and requests the members'
+//! traces for a recording.
 
 use super::component::Live;
 use super::model::knowledge;
@@ -18,13 +19,13 @@ use crate::{
 };
 use yew::prelude::*;
 
-/// What the file is called that is made of what the members remember.
+/// File name of the recording that is built from the members' traces.
 pub(super) const RECORDING: &str = "rumormill-live.jsonl";
 
-/// The dialog while it is open.
+/// The state of the open share dialog.
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
-    /// Why the file that was wanted last was not saved.
+    /// The error of the latest export, if it failed.
     unsaved: Option<AttrValue>,
     copied: Option<Copied>,
 }
@@ -51,7 +52,7 @@ impl Live {
         }
     }
 
-    /// Saves what the members remember, if that was wanted. It is given back otherwise.
+    /// Saves a collected recording as a file if the user requested an export. Otherwise returns it unchanged.
     pub(super) fn save_past(&mut self, past: Result<String, String>) -> Option<Result<String, String>> {
         if !std::mem::take(&mut self.saves_past) {
             return Some(past);
@@ -63,7 +64,7 @@ impl Live {
             }
             Err(why) => Some(why.into()),
         };
-        // Whoever has closed the dialog meanwhile has the file all the same.
+        // The file is saved even if the user has closed the dialog in the meantime.
         if let Some(sharing) = &mut self.sharing {
             sharing.unsaved = unsaved;
         }
@@ -90,7 +91,7 @@ impl Live {
                 }
                 return;
             }
-            // A live cluster has none.
+            // A live cluster has no scenario to export.
             Export::Scenario => false,
         };
         if let Some(sharing) = &mut self.sharing {
@@ -130,12 +131,12 @@ impl Live {
     }
 }
 
-/// The members as a table, as they stood at the model's moment: the picture beside it is of that moment too.
+/// Returns the member table as CSV. It uses the model's time, so that it matches the displayed diagram.
 fn members(model: &Model) -> String {
     csv::table(MEMBER_FIELDS, &knowledge::rows(&model.view.borrow(), model.now_ms()))
 }
 
-/// The traffic as a table, up to the model's moment.
+/// Returns the traffic rates up to the model's time as CSV.
 fn traffic(model: &Model) -> String {
     let view = model.view.borrow();
     csv::traffic(view.rates.seconds(), view.rates.newest())

@@ -1,5 +1,6 @@
-//! Time in Live's hands: the page's own past on a bar that ends now, to be looked at again in every view, and the way back
-//! to the present. What was when is known by [`super::model::history`], which moment is shown by [`super::model::time`].
+//! Live's timeline, which moves all views through this tab's history and back to the present.
+//! [`super::model::history`] stores the past states, and [`super::model::time`] determines the
+//! displayed time.
 
 use super::component::Live;
 use super::course::{self, curve, words};
@@ -14,22 +15,23 @@ use crate::ui::time_bar::{StepButton, TimeBar, mark, slider};
 use crate::ui::{Button, ButtonKind, IconName, Select};
 use yew::prelude::*;
 
-/// How far the bar can go back, in hours; without any, as far as this page has watched.
+/// The selectable timeline lengths in hours, with their labels. The empty value shows only this
+/// tab's history.
 const SPANS: [(&str, &str); 4] = [("", "Minutes"), ("1", "1 hour"), ("6", "6 hours"), ("24", "24 hours")];
 
 const GO_ON: StepButton = ("Go on from here, behind the present", IconName::Play, "p", "go-on");
 
-/// A moment of the past that is shown.
+/// The past moment that is being displayed.
 #[derive(Debug)]
 pub(super) struct Past {
-    /// When, on the observed node's clock.
+    /// Time of the moment, in microseconds on the observed node's clock.
     pub at_us: u64,
-    /// What was known then.
+    /// The model as it was at that time.
     pub model: Model,
 }
 
 impl Live {
-    /// What is shown: the present, or what was known at the moment that the user looks at.
+    /// Returns the displayed model: the past one that the user selected, or else the current one.
     pub(super) fn shown_model(&self) -> &Model {
         self.past.as_ref().map_or(self.session.model(), |past| &past.model)
     }
@@ -40,7 +42,8 @@ impl Live {
         let time = match turn {
             Turn::Follow => Time::Following,
             Turn::PauseOrFollow if self.time == Time::Following => {
-                // What is seen stands still, not what was a second ago.
+                // Take a snapshot now, so that pausing freezes the current state rather than one from up to a
+                // second ago.
                 self.session.keep_moment();
                 Time::Still(now_us)
             }
@@ -60,7 +63,8 @@ impl Live {
         self.set_time(time);
     }
 
-    /// Shows the moment that time has come to. True if that is another one.
+    /// Sets the playback state, and loads the model for its time. Returns `true` if the displayed
+    /// moment changed.
     pub(super) fn set_time(&mut self, time: Time) -> bool {
         self.time = time;
         let Some(at_us) = time.at_us(self.now_us()) else { return self.past.take().is_some() };
@@ -71,13 +75,13 @@ impl Live {
             Some((view, now_ms)) => {
                 self.past = Some(Past { at_us, model: Model::of(view, now_ms, at_us) });
             }
-            // Nothing is kept: there is only the present.
+            // The history is empty, so only the present can be displayed.
             None => (self.time, self.past) = (Time::Following, None),
         }
         true
     }
 
-    /// How far behind the present what is shown is, in words.
+    /// Describes the playback state, and how far the displayed time is behind the present.
     pub(super) fn behind_words(&self) -> AttrValue {
         let now_us = self.present_us();
         let at_us = self.time.at_us(now_us).unwrap_or(now_us);
@@ -86,13 +90,15 @@ impl Live {
         format!("{doing}, {behind} behind").into()
     }
 
-    /// The present by the observed node's clock: once it is silent, when it last spoke.
+    /// Returns the current time on the observed node's clock, or the time of its last update
+    /// while disconnected.
     fn now_us(&self) -> u64 {
         let view = self.session.model().view.borrow();
         if view.is_current() { view.node_clock_us(clock_ms()) } else { view.told_at().0 }
     }
 
-    /// What a moment is said to be behind: one that stands still ages also while the node is silent.
+    /// Returns the time from which the displayed delay is measured. Unlike `now_us`, it keeps advancing for a
+    /// paused view while disconnected.
     fn present_us(&self) -> u64 {
         match self.time {
             Time::Still(_) => self.session.model().view.borrow().node_clock_us(clock_ms()),
@@ -100,7 +106,7 @@ impl Live {
         }
     }
 
-    /// How many events came in since the moment that is shown.
+    /// Returns the number of events since the displayed time, or `None` in live mode.
     pub(super) fn events_behind(&self, view: &View) -> Option<u64> {
         let past = self.past.as_ref()?;
         Some(view.feed.count().saturating_sub(past.model.view.borrow().feed.count()))
@@ -166,7 +172,7 @@ impl Live {
         .html()
     }
 
-    /// The course of the cluster, and the slider over it.
+    /// Renders the curve of members in sync, with the marks and the slider on top.
     fn course(&self, on_turn: &Callback<Turn>, now_us: u64, first_us: u64, state: &str) -> Html {
         let (history, span_us) = (self.session.history(), span_us(now_us.saturating_sub(first_us)));
         let range = Slider::new(first_us, now_us, span_us);

@@ -1,53 +1,54 @@
-//! What a person types to name a node, made into the addresses that the page dials. It only reads text: nothing here
-//! resolves, dials or remembers.
+//! Parses the node address that a user types, and builds the node's URLs from it. This module performs no
+//! name resolution or other I/O.
 
 use std::{fmt, net::Ipv4Addr};
 
-/// The port that `rumormill run` and `rumormill demo` listen on when nobody says otherwise.
+/// The default port of `rumormill run` and `rumormill demo`.
 pub const PORT_DEFAULT: u16 = 7700;
 
-/// Paths that name a part of a node rather than where it is mounted; they are cut off.
+/// Endpoint paths that are stripped from a typed URL to obtain the node's base path.
 const KNOWN_ENDS: [&str; 3] = ["/observe", "/gossip", "/api/v1/status"];
 
-/// Longest address that is worth reading, in bytes: generous for a URL; a guess.
+/// Maximum length of a typed address, in bytes.
 const TEXT_BYTES_MAX: usize = 512;
 
-/// Where the page itself came from, as far as it decides what it may dial.
+/// How the dashboard was loaded, which determines the connections that the browser allows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PageOrigin {
-    /// Over plain HTTP, or from a file: it may dial anything.
+    /// The dashboard was loaded over plain HTTP or from a file, and can use any scheme.
     Plain,
-    /// Over HTTPS: browsers let it dial `wss://` only, loopback apart.
+    /// The dashboard was loaded over HTTPS, so the browser allows only `wss://`, except to
+    /// loopback addresses.
     Secure,
 }
 
-/// Where a node can be reached from a page.
+/// The address at which the dashboard can reach a node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeAddress {
     secure: bool,
     host: String,
     port: Option<u16>,
-    /// Empty, or a path that begins with a slash and does not end with one.
+    /// The node's base path. It is either empty, or starts with a slash and does not end with one.
     mount: String,
 }
 
-/// Why a text names no node. [`fmt::Display`] says what to type instead.
+/// The reason why a string is not a valid node address. The [`fmt::Display`] text says what to type instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AddressError {
     Empty,
-    /// Far longer than any address.
+    /// The input exceeds `TEXT_BYTES_MAX`.
     TooLong,
-    /// A scheme that no node speaks.
+    /// The URL scheme is not supported.
     Scheme(String),
-    /// No host, as in `:7700`.
+    /// The host is missing, as in `:7700`.
     NoHost,
-    /// A host that cannot be one.
+    /// The host or the path is malformed.
     Host(String),
-    /// A port that is not a number from 1 to 65535.
+    /// The port is not a number from 1 to 65535.
     Port(String),
-    /// A name or password before the host: browsers refuse it for sockets.
+    /// The URL contains a user name or password, which browsers do not support for WebSocket connections.
     Login,
-    /// `ws://` to another machine, from a page that came over HTTPS.
+    /// The address is a plain `ws://` URL on another machine, but the dashboard was loaded over HTTPS.
     Mixed(String),
 }
 
@@ -84,11 +85,11 @@ impl fmt::Display for AddressError {
 impl std::error::Error for AddressError {}
 
 impl NodeAddress {
-    /// Reads what a person typed: `host`, `host:port`, or a URL of the node's page, API or sockets. Without a scheme
-    /// it is reached the way the page was; without scheme and port, on [`PORT_DEFAULT`].
+    /// Parses `host`, `host:port`, or the URL of a node's dashboard, API or WebSocket endpoints. Without a
+    /// scheme, the address uses TLS if the dashboard does, and the port defaults to [`PORT_DEFAULT`].
     ///
     /// # Errors
-    /// When the text names no node, or one that a page of this origin may not dial.
+    /// Fails if `text` is not a valid address, or if the browser would block the connection from this origin.
     pub fn parse(text: &str, page: PageOrigin) -> Result<Self, AddressError> {
         let text = text.trim();
         if text.is_empty() {
@@ -122,28 +123,28 @@ impl NodeAddress {
         Ok(address)
     }
 
-    /// The socket for observers.
+    /// Returns the URL of the WebSocket endpoint for observers.
     pub fn observe_url(&self) -> String {
         format!("{}://{}/observe", if self.secure { "wss" } else { "ws" }, self.place())
     }
 
-    /// The socket for members.
+    /// Returns the URL of the WebSocket endpoint for members.
     pub fn gossip_url(&self) -> String {
         format!("{}://{}/gossip", if self.secure { "wss" } else { "ws" }, self.place())
     }
 
-    /// The node's description of itself.
+    /// Returns the URL of the node's status route.
     pub fn status_url(&self) -> String {
         format!("{}api/v1/status", self.page_url())
     }
 
-    /// The node's own dashboard.
+    /// Returns the URL of the dashboard that the node serves.
     pub fn page_url(&self) -> String {
         format!("{}://{}/", if self.secure { "https" } else { "http" }, self.place())
     }
 
-    /// The shortest text that [`NodeAddress::parse`] reads as this address on any page: host and port, with a scheme
-    /// only where it matters.
+    /// Returns a short form of the address for display, which [`NodeAddress::parse`] accepts. The scheme is
+    /// omitted for a plain connection with an explicit port.
     pub fn label(&self) -> String {
         match (self.secure, self.port) {
             (false, Some(_)) => self.place(),
@@ -152,7 +153,8 @@ impl NodeAddress {
         }
     }
 
-    /// Is it on this very machine? Browsers trust those even from a page that came over HTTPS.
+    /// Returns `true` if the host is a loopback address or name. Browsers allow plain connections to such
+    /// hosts even from an HTTPS page.
     pub fn is_loopback(&self) -> bool {
         let host = self.host.as_str();
         let is_number = host.parse().is_ok_and(|number: Ipv4Addr| number.is_loopback());
@@ -182,7 +184,7 @@ fn host_and_port(authority: &str) -> Result<(String, Option<u16>), AddressError>
             None => return Err(bad()),
         }
     } else if authority.matches(':').count() > 1 {
-        // An IPv6 address without its brackets: where it ends and the port begins is a guess.
+        // In an IPv6 address without brackets, the port cannot be distinguished from the last group.
         return Err(bad());
     } else {
         authority.split_once(':').map_or((authority, None), |(host, port)| (host, Some(port)))
@@ -208,7 +210,8 @@ fn is_host(host: &str) -> bool {
         return inner.parse::<std::net::Ipv6Addr>().is_ok();
     }
     let names = host.strip_suffix('.').unwrap_or(host);
-    // Four numbers, or a name; `127.0.0` or `1.2.3.4.5` is a slip of the finger.
+    // A host that has only digits and dots must be a valid IPv4 address, which rejects typos such as
+    // `127.0.0` and `1.2.3.4.5`.
     if names.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
         return names.parse::<Ipv4Addr>().is_ok();
     }
@@ -220,7 +223,8 @@ fn is_host(host: &str) -> bool {
     })
 }
 
-/// Where under its host the node is mounted, for those that stand behind a proxy.
+/// Extracts the node's base path from a URL path. It is non-empty for a node that a reverse proxy serves
+/// under a prefix.
 fn mount(path: &str) -> Result<String, AddressError> {
     let path = path.split(['?', '#']).next().unwrap_or_default();
     if path.chars().any(|char| char.is_whitespace() || char.is_control()) {

@@ -1,110 +1,114 @@
-//! When to dial, when to wait, when to give a connection up for dead. A state machine over milliseconds that are
-//! handed in; it never touches a socket, a clock or a random number generator.
+//! The state machine of the connection to the observed node: dialling, reconnect backoff and timeouts. It
+//! uses no socket, clock or random number generator; the caller passes in the time and the random values.
 
 use crate::live::dial::address::NodeAddress;
 use crate::live::dial::trouble::{Finding, Trouble};
 
-/// The first wait before a new try, in milliseconds: short enough that a restarted node is back before one looks.
-/// A guess.
+/// Initial reconnect delay, in milliseconds. It is short, so that a restarted node reappears promptly.
 const WAIT_FIRST_MS: u64 = 1_000;
 
-/// The longest wait for a node that may be back any moment. A guess.
+/// Maximum reconnect delay after a transient failure, in milliseconds, before jitter is applied.
 const WAIT_MOST_MS: u64 = 15_000;
 
-/// The wait after a trouble that another try is unlikely to mend. A guess.
+/// Reconnect delay after a failure that a retry is unlikely to fix, in milliseconds.
 const WAIT_STUBBORN_MS: u64 = 15_000;
 
-/// How much each wait varies, in percent, so that many pages do not return to a restarted node at once. A guess.
+/// Random variation of each reconnect delay, in percent, so that dashboards do not all reconnect to a
+/// restarted node at the same time.
 const JITTER_PERCENT: u64 = 20;
 
-/// How long a socket may take to open. A guess: the browsers' own limit is minutes.
+/// Timeout for a connection attempt or an HTTP probe, in milliseconds. Browsers' own timeouts are several
+/// minutes long.
 const OPENING_MOST_MS: u64 = 8_000;
 
-/// A node speaks at least once a second; so this long without a word and the view is late.
+/// The view counts as stale after this many milliseconds without a message. A node sends at least one message
+/// per second.
 pub const LATE_AFTER_MS: u64 = 3_000;
 
-/// So long without a word and the connection counts as dead. A guess: ten missed signs of life.
+/// The connection counts as dead after this many milliseconds without a message (ten missed heartbeats).
 const DEAD_AFTER_MS: u64 = 10_000;
 
-/// A page that missed so long was asleep: whoever comes back to it does not want to wait. A guess.
+/// If the tab was suspended for at least this many milliseconds, it reconnects immediately on resuming, so
+/// that the returning user need not wait.
 const ASLEEP_MS: u64 = 3_000;
 
-/// What the connection is up to.
+/// The state of the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Phase {
-    /// Nobody asked for one, or the user ended it.
+    /// No connection has been requested, or the user disconnected.
     Idle,
-    /// Being dialled.
+    /// The socket is opening, or is waiting for the node's first message.
     Connecting {
-        /// Counts tries since the last success, from 1.
+        /// Number of this attempt since the last successful connection, starting at 1.
         attempt: u32,
         since_ms: u64,
-        /// Is the socket open, and only the node's first word missing?
+        /// Whether the socket has opened, so that only the node's first message is outstanding.
         is_open: bool,
     },
-    /// It could not be dialled; the address is being asked what it is.
+    /// The socket failed to open, and the address is being probed over HTTP to find the cause.
     Probing {
-        /// Counts tries since the last success, from 1.
+        /// Number of this attempt since the last successful connection, starting at 1.
         attempt: u32,
         since_ms: u64,
     },
-    /// Open, and the node speaks.
+    /// The socket is open, and the node has sent a valid message.
     Live {
-        /// When the node last said anything.
+        /// Arrival time of the node's latest message, in milliseconds.
         heard_ms: u64,
     },
-    /// Lost; the next try comes by itself.
+    /// The connection failed, and will be retried automatically.
     Waiting {
-        /// Counts tries since the last success.
+        /// Number of failed attempts since the last successful connection.
         attempt: u32,
-        /// When the next try is due.
+        /// Time of the next attempt, in milliseconds.
         until_ms: u64,
     },
 }
 
-/// What happened to a connection.
+/// An input to the connection state machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Happened {
-    /// The user wants to look at this node.
+    /// The user wants to connect to this address.
     Wanted(NodeAddress),
-    /// The user does not want to wait.
+    /// The user wants to retry immediately.
     Now,
-    /// The user ends it.
+    /// The user disconnected.
     Ended,
     Opened,
-    /// The node said something that the page understands.
+    /// The node sent a valid message.
     Heard,
-    /// The node said that it stops.
+    /// The node announced that it is shutting down, for the given reason.
     Goodbye(String),
-    /// The node said something that the page does not understand.
+    /// The node sent a message that the dashboard cannot decode.
     Garbled(String),
-    /// The socket closed, or never opened.
+    /// The socket closed, or failed to open.
     Closed {
         /// The WebSocket close code.
         code: u16,
         reason: String,
     },
-    /// The browser refused to make the socket.
+    /// The browser refused to create the socket, with the given error.
     Forbidden(String),
-    /// The address was asked what it is.
+    /// The HTTP probe of the address finished.
     Found(Finding),
     Tick,
-    /// The page saw nothing of so long, in milliseconds: it was busy or frozen in the background, or the machine slept.
+    /// The tab did not run for this many milliseconds, because it was busy or frozen, or the machine
+    /// was asleep.
     Missed(u64),
 }
 
-/// What to do about it.
+/// An action that the connection state machine asks its caller to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Todo {
-    /// Close any socket, then open one to this address.
+    /// Close the current socket, if any, and open one to this address.
     Dial(NodeAddress),
-    /// Ask this address over HTTP what it is.
+    /// Probe this address over HTTP to find out why the socket failed to open.
     Probe(NodeAddress),
-    /// Close any socket.
+    /// Close the current socket, if any.
     HangUp,
 }
 
-/// A connection that the user wants, through all its lives.
+/// The connection to the observed node, including its reconnect attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connection {
     address: Option<NodeAddress>,
@@ -119,7 +123,7 @@ impl Default for Connection {
 }
 
 impl Connection {
-    /// Where it goes, or went.
+    /// Returns the current or most recent address.
     pub fn address(&self) -> Option<&NodeAddress> {
         self.address.as_ref()
     }
@@ -128,17 +132,17 @@ impl Connection {
         &self.phase
     }
 
-    /// What last went wrong; none once the node has spoken.
+    /// Returns the latest failure. It is cleared when the node sends a valid message.
     pub fn trouble(&self) -> Option<&Trouble> {
         self.trouble.as_ref()
     }
 
-    /// Does the node speak at present?
+    /// Returns `true` if the connection is established and the node has sent a valid message.
     pub fn is_live(&self) -> bool {
         matches!(self.phase, Phase::Live { .. })
     }
 
-    /// How long until the next try, in milliseconds, if one is due by itself.
+    /// Returns the time until the next automatic attempt in milliseconds, if one is scheduled.
     pub fn retry_in_ms(&self, now_ms: u64) -> Option<u64> {
         match self.phase {
             Phase::Waiting { until_ms, .. } => Some(until_ms.saturating_sub(now_ms)),
@@ -146,7 +150,7 @@ impl Connection {
         }
     }
 
-    /// For how long the node has been silent, if that is longer than it should be.
+    /// Returns the time since the node's latest message in milliseconds, if it has reached `LATE_AFTER_MS`.
     pub fn late_ms(&self, now_ms: u64) -> Option<u64> {
         match self.phase {
             Phase::Live { heard_ms } => {
@@ -156,7 +160,8 @@ impl Connection {
         }
     }
 
-    /// Takes in what happened and says what to do. `luck` is random, from 0 to 99: it spreads the waits.
+    /// Processes an input, and returns the action to perform. `luck` is a random number from 0 to 99 that
+    /// determines the jitter of the reconnect delay.
     pub fn handle(&mut self, happened: Happened, luck: u64, now_ms: u64) -> Option<Todo> {
         match happened {
             Happened::Wanted(address) => {
@@ -208,7 +213,8 @@ impl Connection {
                 self.fail(Trouble::Gone { code, reason }, luck, now_ms)
             }
             Phase::Connecting { attempt, .. } => {
-                // A browser never tells a page why a socket did not open; asking over HTTP does.
+                // Browsers do not report why a WebSocket failed to open, but an HTTP request can reveal
+                // the cause.
                 self.phase = Phase::Probing { attempt, since_ms: now_ms };
                 self.address.clone().map(Todo::Probe)
             }
@@ -231,8 +237,8 @@ impl Connection {
         }
     }
 
-    /// Nobody was silent but the page: what was said meanwhile may wait to be read, and the other side may have stood
-    /// still with it. So that time counts against nobody.
+    /// Excludes the time for which the tab was suspended from all timeouts. Messages from that period may
+    /// still be queued, and the node may have been suspended together with the tab.
     fn on_missed(&mut self, for_ms: u64, now_ms: u64) -> Option<Todo> {
         match &mut self.phase {
             Phase::Live { heard_ms: since_ms }
@@ -266,7 +272,8 @@ impl Connection {
     }
 }
 
-/// Doubles from try to try up to a limit, give or take the jitter.
+/// Returns the reconnect delay in milliseconds: capped exponential backoff, or a fixed delay if
+/// `is_stubborn`, with jitter.
 fn wait_ms(attempt: u32, is_stubborn: bool, luck: u64) -> u64 {
     let doublings = attempt.saturating_sub(1).min(8);
     let plain = if is_stubborn { WAIT_STUBBORN_MS } else { (WAIT_FIRST_MS << doublings).min(WAIT_MOST_MS) };

@@ -1,41 +1,46 @@
-//! Through whom Live goes on when the observed node is silent. Pure: who is a member, and how to reach it, is handed in.
+//! Selects the member to fail over to when the observed node is unresponsive. The caller supplies the
+//! candidates and the time, and makes the connection.
 
 use rumormill_core::{NodeId, ordered::Set};
 
-/// So long nobody may speak, in milliseconds, before another member is asked: a node speaks at least once a second.
+/// Time without a message after which the next member is tried, in milliseconds. A node sends at least one
+/// message per second.
 const PATIENCE_MS: u64 = 3_000;
 
-/// The search for a member that speaks.
+/// The state of the search for a responsive member.
 #[derive(Debug, Default)]
 pub(in crate::live) struct Fallback {
-    /// Has the node at the present address spoken? Whoever typed a wrong one wants to hear of that.
+    /// Whether a node has responded since the user chose an address. Until then there is no failover, so that
+    /// a mistyped address produces an error.
     was_live: bool,
     silent_since_ms: Option<u64>,
-    /// The node that fell silent, until another one speaks.
+    /// The node that became unresponsive, kept until a node responds.
     lost: Option<NodeId>,
     tried: Set<NodeId>,
 }
 
 impl Fallback {
-    /// The user chose an address.
+    /// Resets the failover state, because the user chose an address.
     pub(in crate::live) fn reset(&mut self) {
         *self = Self::default();
     }
 
-    /// The observed node speaks. Returns the one in whose place it does, once.
+    /// Records that the observed node is responsive. If this completes a failover, returns the node that
+    /// it replaced.
     pub(in crate::live) fn on_word(&mut self, node: &NodeId) -> Option<NodeId> {
         let lost = self.lost.take().filter(|lost| lost != node);
         *self = Self { was_live: true, ..Self::default() };
         lost
     }
 
-    /// The page saw nothing of so long, so that counts against nobody.
+    /// Extends the timeout by `for_ms`, the time for which the tab was suspended.
     pub(in crate::live) fn on_missed(&mut self, for_ms: u64) {
         self.silent_since_ms = self.silent_since_ms.map(|since_ms| since_ms + for_ms);
     }
 
-    /// Nobody has spoken for so long. Returns the member to go on through, once that is too long: each in turn, and the
-    /// silent one itself again after all others.
+    /// Records that no message has arrived for `silent_ms` milliseconds. Once the timeout expires, returns
+    /// the next member to try. The members are tried in turn, and the unresponsive node is retried after
+    /// all others.
     pub(in crate::live) fn on_silence<'a>(
         &mut self,
         observed: &NodeId,

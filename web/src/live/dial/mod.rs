@@ -1,4 +1,5 @@
-//! How the page comes to a node and stays with one: addresses, waits, passes, troubles. Pure but for what a pass stores.
+//! Connection policy: addresses, reconnect backoff, failover, access tokens and error descriptions. The
+//! submodules use no browser APIs, except for `pass`, which stores the tokens.
 
 pub mod address;
 pub mod connection;
@@ -9,7 +10,8 @@ pub mod trouble;
 
 use address::{AddressError, NodeAddress, PageOrigin};
 
-/// An address as a person or a node wrote it, for this page.
+/// Parses a node address that the user typed or a node advertised, applying the restrictions of this
+/// page's origin.
 pub(super) fn read(text: &str) -> Result<NodeAddress, AddressError> {
     let origin = if crate::browser::page::is_secure() { PageOrigin::Secure } else { PageOrigin::Plain };
     NodeAddress::parse(text, origin)

@@ -1,32 +1,38 @@
-//! What lets this tab in at a node whose cluster has a key. The page is opened with a code behind `#`, which it takes out
-//! of its address before anybody can copy that. The node makes a token of the code, and the tab keeps it until it is
-//! closed. Nobody gets it but the node that served the page; for other members that one gives passes, each good at one of
-//! them.
+//! Stores the access tokens (passes) with which this tab authenticates to a cluster that has a cluster key.
+//!
+//! The dashboard is opened with a login code in its URL fragment, and removes the code from the URL so that
+//! it is not copied accidentally. The node exchanges the code for a token, which the tab keeps until it is
+//! closed. That token is sent only to the node that served the dashboard. For each other member, that node
+//! issues a separate token that is valid only there.
 
 use crate::browser::page::{self, Tabs};
 use std::cell::RefCell;
 
-/// Where it is kept for this tab.
+/// Session storage key of the token for the node that served the dashboard.
 const KEY: &str = "rumormill.pass";
 
-/// Where those for other members are kept.
+/// Session storage key of the tokens for other members.
 const OTHERS_KEY: &str = "rumormill.passes";
 
-/// How the hash of an address begins that has a code.
+/// Prefix of a URL fragment that contains a login code.
 const CODE: &str = "#code=";
 
 thread_local! {
-    /// The same, where a browser lets the page store nothing.
+    /// In-memory copy of the token for the node that served the dashboard, in case the browser
+    /// denies storage.
     static PASS: RefCell<Option<String>> = const { RefCell::new(None) };
 
-    /// What opens sockets at other members. In each line all of an address that stands before its last slash, and the pass.
+    /// The tokens for other members, one per line. Each line has the member's base URL, a space, and
+    /// the token.
     static OTHERS: RefCell<Option<String>> = const { RefCell::new(None) };
 
-    /// The newest badge that a node gave this page, if it may take part.
+    /// The latest badge (browser client credential) that a node issued to this tab, if the tab is allowed
+    /// to join.
     static BADGE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Takes a code out of the page's address, if there is one. Returns the hash that is left.
+/// If the URL fragment `hash` contains a login code, stores the code and removes it from the page's URL.
+/// Returns the remaining fragment.
 pub fn take(hash: String) -> String {
     let Some(code) = hash.strip_prefix(CODE) else { return hash };
     keep(code.to_owned());
@@ -34,7 +40,7 @@ pub fn take(hash: String) -> String {
     String::new()
 }
 
-/// From now on this opens sockets.
+/// Stores the token or login code for the node that served the dashboard.
 pub(in crate::live) fn keep(pass: String) {
     page::store_in_tab(KEY, &pass);
     PASS.set(Some(pass));
@@ -44,8 +50,9 @@ fn own() -> Option<String> {
     PASS.with_borrow(Clone::clone).or_else(|| page::in_tab(KEY))
 }
 
-/// Tabs of one page let each other in: one without a pass asks, and each that has one answers, with those for other members
-/// in the lines below it. `given` is called when one came.
+/// Shares tokens between tabs of the same origin. A tab without a token broadcasts an empty request. Each tab
+/// that has one responds with it, followed by the tokens for other members on separate lines. `given` is
+/// called when this tab receives a token.
 pub(in crate::live) fn share(given: impl Fn() + 'static) -> Option<Tabs> {
     Tabs::new("rumormill.pass", own().is_none().then_some(""), move |said| match own() {
         Some(pass) if said.is_empty() => Some([pass, others()].join("\n")),
@@ -60,7 +67,7 @@ pub(in crate::live) fn share(given: impl Fn() + 'static) -> Option<Tabs> {
     })
 }
 
-/// From now on this opens sockets at another member.
+/// Stores the token for the member with the WebSocket URL `url`, replacing any previous one.
 pub(in crate::live) fn keep_for(url: &str, pass: &str) {
     if let Some(place) = place(url) {
         let others = others();
@@ -80,22 +87,22 @@ fn others() -> String {
     OTHERS.with_borrow(Clone::clone).or_else(|| page::in_tab(OTHERS_KEY)).unwrap_or_default()
 }
 
-/// Both sockets of a node stand at one place.
+/// Returns the base URL that a node's two WebSocket endpoints share.
 fn place(url: &str) -> Option<&str> {
     url.rsplit_once('/').map(|(place, _)| place)
 }
 
-/// From now on this is a name that nobody else has.
+/// Stores the badge (browser client credential) with which this tab can join the cluster.
 pub(in crate::live) fn keep_badge(badge: Option<String>) {
     BADGE.set(badge);
 }
 
-/// A name that nobody else has, with the proof that it is this page's own.
+/// Returns the tab's badge: a unique member name, and the proof that the name was issued to this tab.
 pub(in crate::live) fn badge() -> Option<String> {
     BADGE.with_borrow(Clone::clone)
 }
 
-/// What opens a socket at this address, if it takes anything and that is known.
+/// Returns the token for the WebSocket at `url`, if this tab has one.
 pub(in crate::live) fn for_socket(url: &str) -> Option<String> {
     let own = page::own_socket_address()?;
     let is_own = url.strip_prefix(&own).is_some_and(|rest| rest.starts_with('/'));

@@ -1,15 +1,15 @@
-//! The addresses that were connected to lately, newest first, as they are stored between visits. Pure: storing them
-//! is `browser`'s business.
+//! The list of recently used node addresses, newest first, and its stored format. The `browser` module
+//! provides the storage.
 
 pub const RECENTS_MAX: usize = 8;
 
-/// The list with `label` at its head.
+/// Returns the list with `label` moved or added to the front.
 pub fn with(recents: &[String], label: &str) -> Vec<String> {
     let others = recents.iter().filter(|other| *other != label).cloned();
     std::iter::once(label.to_owned()).chain(others).take(RECENTS_MAX).collect()
 }
 
-/// Reads what [`to_text`] wrote; anything else is an empty list.
+/// Parses the output of [`to_text`]. Invalid input yields an empty list.
 pub fn from_text(text: &str) -> Vec<String> {
     let mut recents: Vec<String> = serde_json::from_str(text).unwrap_or_default();
     recents.truncate(RECENTS_MAX);

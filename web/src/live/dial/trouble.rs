@@ -1,35 +1,37 @@
-//! Why there is no live connection, in words that say what to do. It knows reasons, not sockets.
+//! Classifies connection failures, and describes each one with advice for the user. This module performs
+//! no I/O.
 
 use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_core::CloseCode;
 
-/// What stands at an address whose socket did not open, found out by asking it over HTTP.
+/// The result of probing an address over HTTP after its WebSocket failed to open.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Finding {
-    /// Nothing answers at all.
+    /// The request received no response.
     Nothing,
-    /// Something answers; its first words, if the browser lets the page read them.
+    /// A server responded but was not recognised as a node. Contains a summary of the response, if the
+    /// browser allows reading it.
     Stranger(Option<String>),
-    /// A node answers whose cluster has a key, and this page shows nothing that proves anything.
+    /// A node responded, but its cluster has a key and the request carried no token.
     Locked,
-    /// Something answers that lets only those in whom it knows.
+    /// A server responded and denied access.
     Closed {
         /// The HTTP status: 401 or 403.
         status: u16,
-        /// Its own words, if it has any.
+        /// The server's explanation, if it gave one.
         words: Option<String>,
     },
-    /// A node answers, of this version.
+    /// A node with this name and version responded.
     Node { name: String, version: String },
 }
 
-/// How much of a stranger's answer is repeated, in characters.
+/// Maximum number of characters quoted from an unrecognised response.
 const QUOTE_CHARS_MAX: usize = 60;
 
 impl Finding {
-    /// What an answer to a request for a node's status says about who gave it.
+    /// Identifies the server from its response to a request for the node status.
     pub fn from_answer(status: u16, body: &str) -> Self {
-        // Only two fields are read, so that a node of another version is still known for one.
+        // Read only two fields, so that nodes of other versions are recognised too.
         let fields = serde_json::from_str::<serde_json::Value>(body).unwrap_or_default();
         let field = |name: &str| fields.get(name).and_then(serde_json::Value::as_str).map(str::to_owned);
         if let (Some(name), Some(version)) = (field("node"), field("version")) {
@@ -39,7 +41,7 @@ impl Finding {
             return Self::Locked;
         }
         if matches!(status, 401 | 403) {
-            // Those who keep to RFC 9457 say what is wrong in `detail`.
+            // An RFC 9457 problem document explains the error in `detail`.
             let words = field("detail").or_else(|| quoted(body));
             return Self::Closed { status, words };
         }
@@ -48,7 +50,7 @@ impl Finding {
     }
 }
 
-/// The first words of an answer, if it has any.
+/// Returns the start of a response body as plain text, or `None` if it contains no text.
 fn quoted(body: &str) -> Option<String> {
     let plain: String = without_tags(body).split_whitespace().collect::<Vec<_>>().join(" ");
     let mut quote: String = plain.chars().take(QUOTE_CHARS_MAX).collect();
@@ -58,7 +60,7 @@ fn quoted(body: &str) -> Option<String> {
     Some(quote).filter(|quote| !quote.is_empty())
 }
 
-/// The words of a page: what stands between its tags.
+/// Strips the HTML tags from a response body.
 fn without_tags(body: &str) -> String {
     let mut is_tag = false;
     let is_word = |char: &char| {
@@ -69,59 +71,59 @@ fn without_tags(body: &str) -> String {
     body.replace('<', " <").chars().filter(is_word).collect()
 }
 
-/// Why there is no live connection.
+/// The reason why the dashboard is not connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trouble {
-    /// Nothing answers at the address.
+    /// Nothing responds at the address.
     Refused,
-    /// Something answers there, and it is not Rumormill.
+    /// A server responds at the address, but is not recognised as a Rumormill node.
     NotRumormill {
-        /// What it answered, as far as the page may know.
+        /// A summary of the server's response, if the browser allows reading it.
         answer: Option<String>,
     },
-    /// The node's cluster has a key, and this page was not opened with a code.
+    /// The cluster has a key, and the dashboard was not opened with a login code.
     Locked,
-    /// Whoever answers there lets this page not in.
+    /// The server denied access to the dashboard.
     NotAuthorised {
         /// The HTTP status: 401 or 403.
         status: u16,
-        /// Its own words, if it has any.
+        /// The server's explanation, if it gave one.
         words: Option<String>,
     },
-    /// A node answers there, but takes no observer that speaks like this page.
+    /// A node responds over HTTP, but does not accept this dashboard's observer protocol.
     NoObservers { node: String, version: String },
-    /// The node speaks, but this page does not understand it.
+    /// The node sent a message that the dashboard cannot decode.
     OtherVersion {
-        /// What could not be read.
+        /// A description of the decoding error.
         detail: String,
     },
-    /// The browser itself forbade the connection.
+    /// The browser blocked the connection.
     Forbidden {
-        /// Its own words.
+        /// The browser's error message.
         detail: String,
     },
-    /// The node said goodbye.
+    /// The node announced that it is shutting down.
     Goodbye { reason: String },
-    /// The connection broke or was closed by the node.
+    /// The connection broke, or the node closed it.
     Gone {
         /// The WebSocket close code.
         code: u16,
         reason: String,
     },
-    /// The socket did not open, or opened and nothing came.
+    /// The connection attempt timed out before the node's first message.
     NoAnswer {
-        /// For how long, in milliseconds.
+        /// Duration of the attempt, in milliseconds.
         for_ms: u64,
     },
-    /// The connection stands, but nothing comes any more.
+    /// The connection is open, but the node has stopped sending messages.
     Silent {
-        /// For how long, in milliseconds.
+        /// Time since the node's latest message, in milliseconds.
         for_ms: u64,
     },
 }
 
 impl Trouble {
-    /// What a closed or never opened socket and a look at the address add up to.
+    /// Converts the result of an HTTP probe into the reason why the socket failed to open.
     pub fn from_finding(finding: Finding) -> Self {
         match finding {
             Finding::Nothing => Self::Refused,
@@ -132,7 +134,7 @@ impl Trouble {
         }
     }
 
-    /// The reason in two or three words, for a chip.
+    /// Returns a short title for the failure.
     pub fn title(&self) -> &'static str {
         match self {
             Self::Refused => "Refused",
@@ -149,7 +151,8 @@ impl Trouble {
         }
     }
 
-    /// The reason as a sentence or two that say what to do. `label` names the node, `origin` is this page's own.
+    /// Explains the failure and what the user can do. `label` is the node's address, and `origin` is the
+    /// dashboard's origin.
     pub fn explain(&self, label: &str, origin: &str) -> String {
         match self {
             Self::Refused => {
@@ -206,7 +209,8 @@ impl Trouble {
         }
     }
 
-    /// Is another try at once likely to end as this one did? Then the next one waits longer.
+    /// Returns `true` if an immediate retry would probably fail in the same way, so that the reconnect delay
+    /// should be longer.
     pub fn is_stubborn(&self) -> bool {
         matches!(
             self,
@@ -219,7 +223,8 @@ impl Trouble {
     }
 }
 
-/// RFC 6455, §7.4.1: 1005 and 1006 never travel; they say that no close frame told more.
+/// Describes a closed connection. Codes 1005 and 1006 are never sent; they mean that no close code was
+/// received (RFC 6455, §7.4.1).
 fn gone(label: &str, code: u16, reason: &str) -> String {
     let known = CloseCode::ALL.into_iter().find(|known| known.number() == code);
     let why = match (code, reason, known) {

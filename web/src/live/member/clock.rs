@@ -1,21 +1,21 @@
-//! The member's time: the browser's clock, made to never go back. Pure; the browser's clock is handed in.
+//! A monotonic clock for this tab's member, derived from the wall-clock readings that the caller passes in.
 
 use rumormill_core::Instant;
 
-/// A clock that is set back by less than this is waited for; a greater step is taken as a new reckoning, so that a
-/// member does not stand still for an hour because someone corrected the time.
+/// Largest backward jump of the wall clock that is waited out, in microseconds. A larger jump is compensated
+/// with an offset, so that a clock correction cannot stall the member for long.
 const STEP_MOST_US: u64 = 1_000_000;
 
-/// The time of one member.
+/// A clock that follows the browser's wall clock but never goes backwards.
 #[derive(Debug, Default)]
 pub(super) struct Clock {
     last_us: u64,
-    /// Added to what the browser says.
+    /// Offset added to the wall clock to compensate for backward jumps, in microseconds.
     ahead_us: u64,
 }
 
 impl Clock {
-    /// The time now, if the browser's clock says so many milliseconds since the Unix epoch.
+    /// Returns the current time, given the wall clock in milliseconds since the Unix epoch.
     pub(super) fn at(&mut self, date_ms: f64) -> Instant {
         let us = (date_ms.max(0.0) * 1_000.0) as u64 + self.ahead_us;
         if us + STEP_MOST_US < self.last_us {

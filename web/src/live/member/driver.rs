@@ -1,4 +1,5 @@
-//! The worker's end of the tab's member: sockets, timer and clock around the machine. It decides nothing.
+//! The Web Worker driver for this tab's member. It provides `Machine` with sockets, a timer and a clock, and
+//! makes no gossip decisions.
 
 use super::{
     clock::Clock,
@@ -12,30 +13,31 @@ use crate::browser::{
 use rumormill_core::{Codec, LinkId, ordered::Map};
 use std::{cell::RefCell, rc::Rc};
 
-/// A socket with more than this to write takes no further frame, in bytes. A guess: some messages.
+/// A socket with more than this many buffered bytes (a few messages) is full, and is given no further frames
+/// until it drains.
 const WAITING_MOST: u32 = 65_536;
 
-/// How often a full socket is looked at again, in milliseconds.
+/// Interval at which a full socket is polled, in milliseconds.
 const LOOK_AGAIN_MS: u32 = 50;
 
-/// The longest that the timer sleeps, in milliseconds; waking up early does nothing.
+/// Maximum duration of the timer, in milliseconds. Waking before the deadline is harmless.
 const SLEEP_MOST_MS: u64 = 60_000;
 
 struct Driver {
     machine: Machine,
     clock: Clock,
     sockets: Map<LinkId, Socket>,
-    /// One for each frame that was handed to a socket that had enough to write.
+    /// The link of each frame that was passed to a socket but has not been reported to the engine as sent.
     unsent: Vec<LinkId>,
     timer: Option<Timeout>,
 }
 
 type Shared = Rc<RefCell<Driver>>;
 
-/// Carries the tab's member for as long as the worker lives.
+/// Runs this tab's member for the lifetime of the worker.
 ///
 /// # Panics
-/// When called anywhere but in a dedicated worker.
+/// Panics if called outside a dedicated worker.
 pub fn run() {
     let driver = Driver {
         machine: Machine::default(),
@@ -118,7 +120,8 @@ impl Driver {
         }
     }
 
-    /// The links of frames that are as good as written: their socket has room for more, or is gone.
+    /// Removes and returns the links in `unsent` whose frames count as sent, because the socket is no longer
+    /// full or has closed.
     fn written(&mut self) -> Vec<LinkId> {
         let sockets = &self.sockets;
         let is_full =

@@ -1,5 +1,5 @@
-//! The tab's member: the same engine that native nodes run, with the page's orders going in and the browser's sockets
-//! around it. It knows no browser: time, sockets and timers are handed in and asked for, so it is tested natively.
+//! This tab's member: the same engine as in native nodes, controlled by commands from the page. It is a
+//! sans-I/O state machine that uses no browser APIs, so it can be tested natively.
 
 use super::protocol::{Change, End, Heard, Join, Order, Reads, Report, Standing};
 use rumormill_core::store::{Key, Reading};
@@ -11,47 +11,48 @@ use rumormill_core::{
 use std::collections::VecDeque;
 use std::mem;
 
-/// Between two reports of a member to which nobody gave an order, in microseconds.
+/// Minimum interval between status reports that no command triggered, in microseconds.
 const REPORT_EVERY_US: u64 = 250_000;
 
-/// A longer value is not told to the page, which shows a line of it, in bytes of JSON.
+/// Maximum size of a value that is reported to the page, in bytes of JSON. The page shows only one line, so a
+/// longer value is replaced by an ellipsis.
 const READS_MAX: usize = 4_096;
 
-/// What the world did.
+/// An input to the member, from the page, a socket or the timer.
 #[derive(Debug)]
 pub enum Happened {
     /// The page sent an encoded [`Order`].
     Told(Vec<u8>),
     Opened(LinkId),
     Frame(LinkId, Vec<u8>),
-    /// A frame came in that is none of the protocol: text.
+    /// A socket received a text frame, which the binary protocol does not allow.
     Strange(LinkId),
-    /// A frame that was to be sent has left the page's hands.
+    /// A frame has been sent, and the link can accept another.
     Sent(LinkId),
-    /// A socket is closed, or did not open.
+    /// A socket closed, or failed to open.
     Closed {
         link: LinkId,
         /// The WebSocket close code.
         code: u16,
         reason: String,
     },
-    /// The deadline has passed.
+    /// The time returned by `Machine::deadline` has passed.
     Timeout,
 }
 
 #[derive(Debug, PartialEq)]
 pub enum Todo {
-    /// Open a socket to a URL, with what lets the tab in there.
+    /// Open a socket to a URL, presenting the given credentials.
     Dial(LinkId, String, Vec<String>),
     /// Send a binary frame.
     Send(LinkId, Vec<u8>),
-    /// Close a socket, with a code that says why.
+    /// Close a socket with the given close code and reason.
     Close(LinkId, Refusal),
     /// Post an encoded [`Report`] to the page.
     Tell(Vec<u8>),
 }
 
-/// The member and what is to be done for it.
+/// The member's engine, and the queue of actions for its driver.
 #[derive(Debug, Default)]
 pub struct Machine {
     engine: Option<Engine<Store>>,
@@ -61,13 +62,13 @@ pub struct Machine {
     trouble: Option<String>,
     heard: Option<(Key, Option<NodeId>)>,
     end: Option<End>,
-    /// Did anything happen since the last report?
+    /// Whether the engine has produced any output since the last status report.
     is_stirred: bool,
     reported: Instant,
 }
 
 impl Machine {
-    /// Takes in what the world did. Total: anything may happen at any time.
+    /// Processes an input. Every input is accepted in every state.
     pub fn handle(&mut self, happened: Happened, now: Instant) {
         let is_order = matches!(happened, Happened::Told(_));
         match happened {
@@ -92,12 +93,13 @@ impl Machine {
         }
     }
 
-    /// The next thing to do, oldest first.
+    /// Returns the oldest pending action, if any.
     pub fn poll(&mut self) -> Option<Todo> {
         self.todo.pop_front()
     }
 
-    /// When to hand in [`Happened::Timeout`]; never, if none.
+    /// Returns the time at which the driver must pass in [`Happened::Timeout`], or `None` if no timer
+    /// is needed.
     pub fn deadline(&self) -> Option<Instant> {
         let report = self.is_stirred.then(|| self.reported + micros(REPORT_EVERY_US));
         let engine = self.engine.as_ref().and_then(Engine::deadline);
@@ -121,7 +123,7 @@ impl Machine {
             }
             Order::Leave => {
                 if let Some(engine) = &mut self.engine {
-                    // Leaving already: then there is only the wait.
+                    // An error means that the member is already leaving, so there is nothing more to do.
                     let _ = engine.leave(now);
                 }
             }
@@ -135,7 +137,7 @@ impl Machine {
         let engine = engine.ok_or("this tab is no member, so a write would reach nobody")?;
         let key = Key::new(key).map_err(|error| error.to_string())?;
         let value = |text: String| {
-            // What came from the page was JSON there; its size is checked here as a node does.
+            // The page has already validated the JSON. `Value::raw` applies the same size limit as a node.
             let value = serde_json::value::RawValue::from_string(text).map_err(|error| error.to_string())?;
             Value::raw(&value).map_err(|error| error.to_string())
         };
@@ -166,7 +168,8 @@ impl Machine {
         while let Some(output) = engine.poll() {
             self.is_stirred = true;
             match output {
-                // What stands behind `#` is a native dialler's business, and no browser takes it.
+                // Strip the URL fragment: only native nodes use it, and browsers reject it in a
+                // WebSocket URL.
                 Output::Dial { link, address } => {
                     let url = address.as_str().split('#').next().unwrap_or_default().to_owned();
                     let pass = self.passes.iter().find(|(at, _)| *at == url).map(|(_, pass)| pass.clone());
@@ -227,8 +230,8 @@ impl Machine {
     }
 }
 
-/// A member that cannot be dialled: it takes part behind the first node that it reaches. A browser keeps no data, so
-/// every life is a new writer.
+/// Creates the engine of a browser client. It cannot be dialled, so it joins through the first node that it
+/// reaches. It persists no data, so every start is a new writer.
 fn begin(join: Join, now: Instant) -> Result<Engine<Store>, String> {
     let life = now.as_micros() / 1_000;
     let name = join.name().ok_or("the node has given it no name, because that takes the role 'write'")?;
@@ -245,7 +248,7 @@ fn begin(join: Join, now: Instant) -> Result<Engine<Store>, String> {
     Engine::new(config, Store::new(name, Generation(life)), seed, now).map_err(|error| error.to_string())
 }
 
-/// Tabs that start in the same millisecond draw differently.
+/// Hashes the member's name, so that tabs that start in the same millisecond get different random seeds.
 fn crc(text: &str) -> u32 {
     text.bytes().fold(0, |sum: u32, byte| sum.rotate_left(5) ^ u32::from(byte))
 }
@@ -253,7 +256,7 @@ fn crc(text: &str) -> u32 {
 fn closed(link: LinkId, code: u16, reason: String) -> Input {
     match (CloseCode::from_number(code), code) {
         (Some(code), _) => Input::LinkClosed { link, refusal: Refusal::new(code, reason) },
-        // RFC 6455, §7.4.1: these never travel.
+        // These codes are never sent; they mean that no close code was received (RFC 6455, §7.4.1).
         (None, 1005 | 1006) => Input::LinkDown { link, reason: "the connection broke or was refused".into() },
         (None, code) => Input::LinkDown { link, reason: format!("closed: {reason} ({code})").into() },
     }

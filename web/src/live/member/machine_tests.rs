@@ -1,16 +1,16 @@
-//! The tab's member against a node's engine, their links joined by hand.
+//! Tests this tab's member against a node's engine, over in-memory links.
 
 use super::*;
 use crate::live::fixtures::id;
 use rumormill_core::{Generation, Tuning};
 use std::collections::BTreeMap;
 
-/// A node, the tab, and the time.
+/// A node and a tab that share a simulated clock.
 struct Pair {
     node: Engine<Store>,
     tab: Machine,
     now: Instant,
-    /// The node's name for each link of the tab.
+    /// Maps each of the tab's link IDs to the node's ID for the same link.
     links: BTreeMap<LinkId, LinkId>,
     is_cut: bool,
     reports: Vec<Report>,
@@ -108,7 +108,7 @@ impl Pair {
         }
     }
 
-    /// Lets time pass, each end's timers included.
+    /// Advances the clock by `seconds`, firing the timers of both the node and the tab.
     fn pass(&mut self, seconds: u64) {
         let end = self.now + micros(seconds * 1_000_000);
         loop {
@@ -124,7 +124,7 @@ impl Pair {
         self.now = end;
     }
 
-    /// The tab is closed: its links break and it does nothing any more.
+    /// Simulates closing the tab: its links break, and its member stops.
     fn close_tab(&mut self) {
         self.tab = Machine::default();
         for (_, link) in mem::take(&mut self.links) {
@@ -218,7 +218,7 @@ fn a_tab_that_leaves_or_is_closed_has_left_and_can_come_back() {
     assert_eq!(pair.status("tab-1"), Some(Status::Suspect), "noticed at once");
     pair.pass(60);
     assert_eq!(pair.status("tab-1"), Some(Status::Left), "nobody waits for a page that is closed");
-    // The page is loaded again: the same name, a later life.
+    // Reloading the page rejoins with the same name and a newer generation.
     pair.join("c", "tab-1");
     pair.pass(3);
     assert_eq!(pair.status("tab-1"), Some(Status::Alive));

@@ -1,6 +1,9 @@
-//! The tab as a member of a live cluster. The engine runs in a worker of its own, whose timers go on when the tab is
-//! not in sight: `machine` is that engine with the page's orders, `driver` gives it sockets and a clock; `tab` is the
-//! page's end, `panel` what the page shows of it, and `room` a page that is nothing else.
+//! Runs this browser tab as a member of a live cluster.
+//!
+//! The engine runs in a dedicated worker, whose timers keep running while the tab is in the background.
+//! `machine` wraps the engine and executes the page's commands, and `driver` provides its sockets and clock.
+//! On the page, `tab` controls the worker and `panel` displays its status. `room` is the stand-alone page for
+//! audience mode.
 
 mod clock;
 pub mod driver;

@@ -1,4 +1,4 @@
-//! What shows the tab's own part in the cluster, and lets it join and leave. It shows facts and derives none.
+//! Displays this tab's membership status, with the controls to join and leave the cluster.
 
 use super::protocol::Standing;
 use super::tab::Tab;
@@ -8,23 +8,23 @@ use crate::live::picture::legend::health_mark;
 use crate::ui::{Button, ButtonKind, Check};
 use yew::prelude::*;
 
-/// What the row needs besides the member.
+/// The data and callbacks that the membership controls need, in addition to the `Tab` itself.
 #[derive(Debug)]
 pub(in crate::live) struct MemberRow {
-    /// Is a node in sight, to join through?
+    /// Whether the dashboard is connected to a node through which the tab can join.
     pub can_join: bool,
-    /// The hash of the observed node's store, to compare.
+    /// The hash of the observed node's store, for comparison with the tab's store.
     pub node_store: Option<String>,
-    /// Are writes made by the tab's member?
+    /// Whether writes go through this tab's member instead of the observed node.
     pub writes_as_tab: bool,
     pub on_join: Callback<()>,
     pub on_leave: Callback<()>,
-    /// Let the tab's member write, or the observed node.
+    /// Called when the user changes `writes_as_tab`.
     pub on_writes_as_tab: Callback<bool>,
 }
 
 impl MemberRow {
-    /// The row.
+    /// Renders the membership status and controls.
     pub(in crate::live) fn html(self, tab: &Tab) -> Html {
         let state = match tab.standing() {
             Some(standing) if tab.is_member() && standing.host.is_some() => "member",

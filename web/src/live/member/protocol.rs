@@ -1,16 +1,16 @@
-//! What the page and the worker that carries the tab's member say to each other, in postcard. Only types.
+//! The messages between the page and the worker that runs this tab's member. They are encoded with postcard.
 
 use rumormill_core::{Incarnation, Kind, NodeId, Status, Tuning};
 use serde::{Deserialize, Serialize};
 
-/// What the page asks of the member.
+/// A command from the page to the member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Order {
-    /// Become a member. Only the first such order of a worker counts.
+    /// Joins a cluster. The command is ignored if the worker has already started a member.
     Join(Box<Join>),
-    /// Change the store, as a member does.
+    /// Writes to the member's store.
     Write {
-        /// The page's number for it, repeated in the report.
+        /// The page's request ID, which `Report::Wrote` repeats.
         id: u64,
         key: String,
         change: Change,
@@ -18,17 +18,17 @@ pub enum Order {
     Leave,
 }
 
-/// Who joins which cluster, and where.
+/// The parameters for joining a cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Join {
     pub cluster: String,
-    /// The member's name, a dot, and what proves to nodes that it is its own.
+    /// The member's credential: its name, a dot, and the proof that the name was issued to it.
     pub badge: String,
-    /// Gossip addresses of members, the one to try first in front.
+    /// The gossip addresses of the seed nodes, in order of preference.
     pub at: Vec<String>,
-    /// How the member gossips: as the observed node does.
+    /// The gossip settings, copied from the observed node.
     pub tuning: Tuning,
-    /// Addresses among these, and what opens a socket at each, if it takes anything.
+    /// Pairs of an address in `at` and its access token, for the addresses that have one.
     pub passes: Vec<(String, String)>,
 }
 
@@ -38,85 +38,87 @@ impl Join {
     }
 }
 
-/// What may be done to a key. Values are JSON text, because JSON values do not travel in postcard.
+/// A write operation on a key. Values are JSON text, because postcard cannot deserialise arbitrary
+/// JSON values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Set a register, perhaps with a time to live in milliseconds.
+    /// Sets a register, with an optional TTL in milliseconds.
     Set(String, Option<u64>),
-    /// Write to a multi-value register, in place of all that the member has seen there.
+    /// Writes a multi-value register, superseding all values that the member has seen.
     Put(String),
     Increment(i64),
     Add(String),
     Remove(String),
-    /// Delete whatever can be read under the key.
+    /// Deletes all values under the key.
     Delete,
 }
 
-/// What the member tells the page.
+/// A message from the member to the page.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Report {
-    /// How it stands. At once after every order, and else a few times a second while things happen.
+    /// The member's status. It is sent after every command, and a few times per second while the engine
+    /// is active.
     Standing(Box<Standing>),
-    /// What came of a write.
+    /// The result of a write.
     Wrote {
-        /// The page's number for it.
+        /// The request ID from `Order::Write`.
         id: u64,
-        /// What is read there now, or why nothing changed.
+        /// The key's value after the write, or the error.
         outcome: Result<Reads, String>,
     },
-    /// It cannot even begin.
+    /// The member could not start, or could not decode a command.
     Impossible(String),
 }
 
-/// What is read under a key after a write.
+/// The state of a key after a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reads {
     pub changed: bool,
-    /// What is read now, as JSON text, and its kind; none if nothing is.
+    /// The kind of the key's value and its JSON text, or `None` if the key has no value.
     pub now: Option<(Kind, String)>,
 }
 
-/// How the member stands.
+/// A status report of this tab's member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Standing {
     pub name: NodeId,
-    /// What it holds itself to be.
+    /// The member's status in its own member list.
     pub status: Status,
-    /// Which life of it.
+    /// The member's SWIM incarnation number.
     pub incarnation: Incarnation,
-    /// Through which member it takes part, once it does.
+    /// The node through which the member is connected to the cluster, if any.
     pub host: Option<NodeId>,
-    /// Members with an open link to it.
+    /// The peers to which the member has an open link.
     pub linked: Vec<NodeId>,
-    /// Members that it holds active, itself included.
+    /// Number of active members in the member's list, including itself.
     pub active: u32,
-    /// Members that it knows.
+    /// Total number of members in the member's list.
     pub known: u32,
-    /// Entries of its store.
+    /// Number of entries in the member's store.
     pub keys: u32,
-    /// Hash of what it has seen.
+    /// Hash of the writes that the member's store has seen.
     pub store: u64,
-    /// Messages sent and received, and their bytes.
+    /// Number of messages sent, and their total size in bytes.
     pub sent: (u64, u64),
-    /// Messages received, and their bytes.
+    /// Number of messages received, and their total size in bytes.
     pub received: (u64, u64),
-    /// Suspicions of it that it has denied.
+    /// Number of suspicions that the member has refuted.
     pub refutations: u64,
-    /// Why the latest link broke or could not be made, while there is none.
+    /// The reason for the latest link failure, if the member has no open link.
     pub trouble: Option<String>,
-    /// The latest change of its store.
+    /// The latest change to the member's store.
     pub heard: Option<Heard>,
-    /// How it ended, if it has.
+    /// The reason why the member stopped, if it has.
     pub end: Option<End>,
 }
 
-/// A change of the member's store.
+/// A change to the member's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heard {
     pub key: String,
-    /// What is read there, as JSON text; none if nothing is.
+    /// The key's current value as JSON text, or `None` if it has no value.
     pub value: Option<String>,
-    /// From whom it came; none for its own write.
+    /// The peer that sent the change, or `None` for a local write.
     pub from: Option<NodeId>,
 }
 

@@ -1,4 +1,5 @@
-//! The page of a phone in `rumormill demo --room`: it is a member, and its screen turns green when it hears something.
+//! The page that phones open in audience mode (`rumormill demo --room`). The phone joins the cluster, and its
+//! screen turns green when its store changes.
 
 use super::protocol::{Heard, Standing};
 use super::{Tab, Word};
@@ -11,37 +12,39 @@ use rumormill_api::exact::Command;
 use rumormill_api::room::Seat;
 use yew::prelude::*;
 
-/// How long the screen stays green, in milliseconds: the next news is to be seen as well.
+/// Time for which the screen stays green, in milliseconds. The colour resets so that the next update is
+/// visible too.
 const GREEN_MS: u32 = 5_000;
 
-/// Most nodes to which a phone connects.
+/// Maximum number of seed nodes for one phone.
 const NODES_MAX: u32 = 2;
 
-/// The token in the page's address, if that leads into a room.
+/// Returns the audience-mode token from the URL fragment, if there is one.
 pub fn token() -> Option<String> {
     page::hash().strip_prefix("#room=").map(str::to_owned)
 }
 
-/// The whole page.
+/// The root component of the audience-mode page.
 #[derive(Debug)]
 pub struct Room {
     tab: Tab,
     is_refused: bool,
-    /// Ends the green.
+    /// While the screen is green, the timer that resets it.
     green: Option<Timeout>,
-    /// The code of the next demo differs behind `#` only, for which a browser loads nothing.
+    /// Rejoins when the URL fragment changes. A new demo's URL differs only in its fragment, so the browser
+    /// does not reload the page.
     _other_code: crate::browser::Listener,
 }
 
 #[derive(Debug)]
 pub enum Msg {
-    /// The room has answered.
+    /// The server responded to the request for a seat (the parameters for joining).
     Seat(Seen),
-    /// The member's worker said something, in this turn.
+    /// A message from the member's worker, with that worker's sequence number.
     Tab((u64, Word)),
-    /// The user starts a rumor.
+    /// The user pressed the button that starts a rumor.
     Rumor,
-    /// The news is old.
+    /// The timer that resets the green screen has expired.
     Fade,
 }
 
@@ -120,7 +123,8 @@ impl Component for Room {
 }
 
 impl Room {
-    /// Takes part through nodes that are drawn at random, so that phones spread over all.
+    /// Joins through randomly chosen nodes, so that phones are spread over the cluster. Returns `None` if the
+    /// response contains no valid seat.
     fn join(&mut self, seen: Seen) -> Option<()> {
         let Seen::Answer { status: 200, body } = seen else { return None };
         let Seat { cluster, badge, tuning, nodes } = serde_json::from_str(&body).ok()?;

@@ -1,5 +1,5 @@
-//! The page's end of the tab's member: starts its worker, hands on orders, keeps what it last said. What the member
-//! does is the machine's business.
+//! The page's handle to this tab's member. It starts the worker, forwards commands and stores the latest
+//! status report. The member's logic is in `machine`.
 
 use super::super::dial::pass;
 use super::protocol::{Change, End, Join, Order, Reads, Report, Standing};
@@ -10,51 +10,52 @@ use rumormill_core::NodeId;
 use std::{cell::RefCell, rc::Rc};
 use yew::Callback;
 
-/// Where the tab's badge is stored while the page is loaded again. Not while it is used: a tab that is duplicated takes
-/// what is stored along, and would be a second member of the same name.
+/// Session storage key of the tab's badge (its member credential). The badge is stored only across a reload,
+/// because a duplicated tab inherits the storage and would join with the same name.
 const BADGE_KEY: &str = "rumormill.member.badge";
 
-/// Where the cluster is stored in which the tab was a member when the page was left.
+/// Session storage key of the name of the cluster that the tab was a member of when the page was unloaded.
 const CLUSTER_KEY: &str = "rumormill.member.cluster";
 
-/// What the worker said.
+/// An event from the member's worker.
 #[derive(Debug)]
 pub enum Word {
     /// An encoded [`Report`].
     Bytes(Vec<u8>),
-    /// It could not be loaded, or ended.
+    /// The worker failed to load or crashed.
     Failed(String),
 }
 
-/// What the next page in this tab must know to go on as this one.
+/// The state that the tab needs in order to rejoin after a reload.
 #[derive(Debug)]
 struct Kept {
-    /// The badge of the member that the tab is, or was.
+    /// The credential of the tab's current or most recent member.
     badge: Option<String>,
-    /// The cluster that it is a member of.
+    /// The name of the cluster that the tab is a member of.
     cluster: Option<String>,
 }
 
-/// The tab's member, or its absence.
+/// Manages this tab's member, if it has one.
 #[derive(Debug)]
 pub(in crate::live) struct Tab {
     on_word: Callback<(u64, Word)>,
-    /// Counts workers, so that a late word of an earlier one is not taken for the present one's.
+    /// Sequence number of the current worker, used to discard late messages from earlier workers.
     turn: u64,
     worker: Option<Background>,
     join: Option<Join>,
     standing: Option<Standing>,
     failure: Option<String>,
-    /// The name that was given up because another member has it.
+    /// The member's previous name, if a name conflict forced it to change.
     renamed_from: Option<NodeId>,
     kept: Rc<RefCell<Kept>>,
-    /// Stores what is kept when the page is left. A message to the place would be too late: while the page has much to do
-    /// they wait for a moment that does not come any more.
+    /// Stores `kept` when the page is unloaded. The listener does so directly, because a busy page might
+    /// never process a message queued for the component.
     _leave: Listener,
 }
 
 impl Tab {
-    /// No member yet. What the worker says goes to `on_word`, which must hand it to [`Tab::hear`].
+    /// Creates a handle without a member. The worker's events go to `on_word`, which must pass them
+    /// to [`Tab::hear`].
     pub(in crate::live) fn new(on_word: Callback<(u64, Word)>) -> Self {
         let kept = Rc::new(RefCell::new(Kept::take()));
         let kept_then = Rc::clone(&kept);
@@ -71,31 +72,33 @@ impl Tab {
         }
     }
 
-    /// Was this tab a member of this cluster when the page was left? Asked once.
+    /// Returns `true` if this tab was a member of `cluster` before the page was reloaded. The call clears the
+    /// stored cluster name.
     pub(in crate::live) fn was_member_of(&mut self, cluster: &str) -> bool {
         self.kept.borrow_mut().cluster.take().is_some_and(|kept| kept == cluster)
     }
 
-    /// Becomes a member. `at` are gossip addresses, the one to try first in front.
+    /// Joins `cluster`. `at` lists the seed nodes' gossip addresses in order of preference.
     pub(in crate::live) fn join(&mut self, cluster: String, at: Vec<String>, tuning: rumormill_core::Tuning) {
         self.renamed_from = None;
-        // Without one the worker says why there is no member.
+        // If there is no badge, pass an empty one; the worker then reports why it cannot join.
         let badge = self.kept.borrow().badge.clone().or_else(pass::badge).unwrap_or_default();
         let passes = at.iter().filter_map(|url| Some((url.clone(), pass::for_socket(url)?))).collect();
         self.start(Join { cluster, badge, at, tuning, passes });
     }
 
-    /// Says goodbye. The worker ends once it is said.
+    /// Leaves the cluster gracefully. The worker is stopped once the leave has completed.
     pub(in crate::live) fn leave(&mut self) {
         if self.standing.as_ref().is_none_or(|standing| standing.linked.is_empty()) {
-            // Nobody would hear it.
+            // Without a link, no peer could receive the leave message.
             self.stop();
             return;
         }
         self.order(&Order::Leave);
     }
 
-    /// Writes as the member. False if there is none.
+    /// Sends a write to this tab's member. Returns `false` if the tab is not a member or the command is not
+    /// a write.
     pub(in crate::live) fn write(&self, id: u64, ask: &Command, ttl_ms: Option<u64>) -> bool {
         let key = ask.key().to_owned();
         let change = match ask {
@@ -110,7 +113,8 @@ impl Tab {
         self.is_member() && self.order(&Order::Write { id, key, change })
     }
 
-    /// Takes in a word of the present worker. The answer to a write, if it is one.
+    /// Processes an event from the current worker. If it is the result of a write, returns the request ID and
+    /// the response.
     pub(in crate::live) fn hear(&mut self, turn: u64, word: Word) -> Option<(u64, Reply)> {
         if turn != self.turn {
             return None;
@@ -136,22 +140,22 @@ impl Tab {
         }
     }
 
-    /// How the member stands; none if there is none.
+    /// Returns the member's latest status report, or `None` if there is no member.
     pub(in crate::live) fn standing(&self) -> Option<&Standing> {
         self.standing.as_ref()
     }
 
-    /// Why there is none, if it failed.
+    /// Returns the error that stopped the member or prevented it from starting.
     pub(in crate::live) fn failure(&self) -> Option<&str> {
         self.failure.as_deref()
     }
 
-    /// The name that it had to give up.
+    /// Returns the member's previous name, if a name conflict forced it to change.
     pub(in crate::live) fn renamed_from(&self) -> Option<&NodeId> {
         self.renamed_from.as_ref()
     }
 
-    /// Is there a worker that carries a member, or is about to?
+    /// Returns `true` if a worker is running, even if its member has not joined yet.
     pub(in crate::live) fn is_wanted(&self) -> bool {
         self.worker.is_some()
     }
@@ -212,12 +216,13 @@ impl Tab {
 }
 
 impl Kept {
-    /// What the page before this one had stored.
+    /// Loads the state that was stored before the reload, and removes it from session storage.
     fn take() -> Self {
         Self { badge: page::take_from_tab(BADGE_KEY), cluster: page::take_from_tab(CLUSTER_KEY) }
     }
 
-    /// Where storage is denied, the next page will be a new member.
+    /// Saves the state in session storage. If the browser denies storage, the reloaded page joins as a
+    /// new member.
     fn store(&self) {
         for (key, text) in [(BADGE_KEY, &self.badge), (CLUSTER_KEY, &self.cluster)] {
             if let Some(text) = text {

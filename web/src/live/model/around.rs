@@ -1,5 +1,5 @@
-//! What other members say, asked through the observed node: what each believes of whom, which services there are, how
-//! each is configured, what happened at each. A pure book of questions and answers: it reads no clock and sends nothing.
+//! Queries to other members, sent through the observed node: their member lists, services, configuration and
+//! events. This module builds the requests and stores the responses. It reads no clock and performs no I/O.
 
 use crate::format::counted;
 use crate::live::model::at_risk::{AtRisk, Run};
@@ -20,60 +20,63 @@ use rumormill_core::{Health, NodeId, Status, TraceRecord};
 use serde_json::Value;
 use std::rc::Rc;
 
-/// Questions have numbers from here on, so that their answers are not taken for those to writes.
+/// Query IDs start above this value, so that their responses cannot be confused with responses to writes.
 pub const IDS_FROM: u64 = 1 << 40;
 
-/// Most members that are asked; the rest is counted. A guess: a matrix of more is not read.
+/// Maximum number of members to query; the rest are only counted. A larger membership matrix is unreadable.
 pub const ASKED_MAX: usize = 24;
 
-/// How often the same is asked of the same member, in milliseconds.
+/// Default interval at which a query to a member is repeated, in milliseconds.
 const AGAIN_MS: u64 = 2_000;
 
-/// How long an answer may take before it is asked again, in milliseconds: longer than the node waits.
+/// Time after which an unanswered query is retried, in milliseconds. It exceeds the node's own query timeout.
 const PATIENCE_MS: u64 = 6_000;
 
-/// How often a member is asked whether it has a write, in milliseconds: its whole trace is looked through.
+/// Interval at which a member is polled for the arrival of a write, in milliseconds. Each poll scans the
+/// member's whole trace.
 const ARRIVAL_MS: u64 = 1_000;
 
-/// How often a member is asked what it reads under a key, in milliseconds.
+/// Interval at which a member is polled for its versions of the tracked key, in milliseconds.
 const VERSIONS_MS: u64 = 1_000;
 
-/// A write that is not everywhere after so long wants an explanation, in milliseconds: some rounds. A guess.
+/// If a write has not reached every member after this many milliseconds (a few gossip rounds), the members'
+/// links are queried to explain the delay.
 const LACKED_MS: u64 = 3_000;
 
-/// How often the services are asked for, in milliseconds.
+/// Polling interval for the service list, in milliseconds.
 const SERVICES_MS: u64 = 1_000;
 
-/// How often the minutes are asked for while they are in sight, in milliseconds.
+/// Polling interval for the per-minute member counts while they are displayed, in milliseconds.
 const MINUTES_MS: u64 = 30_000;
 
-/// What is in sight, and so worth asking for.
+/// The optional data that the dashboard currently displays, and therefore needs to query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Wants {
-    /// What each believes of whom.
+    /// Whether to query each member's member list.
     pub beliefs: bool,
-    /// What happens at each.
+    /// Whether to query each member's events.
     pub events: bool,
-    /// Their messages too?
+    /// Whether the queried events should include sent and received messages.
     pub talk: bool,
-    /// The minutes of the last day.
+    /// Whether to query the per-minute member counts of the last day.
     pub minutes: bool,
 }
 
-/// What one member believes.
+/// One member's view of the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Belief {
-    /// Whom it holds for what. What it says again is shared with what was kept of it, as its links are.
+    /// The status of each member, according to the queried member. Like `linked`, the map is shared with
+    /// history snapshots while it is unchanged.
     pub of: Rc<Map<NodeId, Status>>,
-    /// With whom it has links.
+    /// The peers to which the queried member has a link.
     pub linked: Rc<Set<NodeId>>,
-    /// When it said so, on the page's clock.
+    /// Time at which the response arrived, in milliseconds on the browser's clock.
     pub at_ms: u64,
-    /// Why it was not told the last time, if it was not.
+    /// The error of the latest query, if it failed.
     pub error: Option<String>,
 }
 
-/// What was asked.
+/// Identifies a query, so that it can be rate-limited and its response can be dispatched.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Question {
     Beliefs(NodeId),
@@ -90,56 +93,56 @@ enum Question {
     Minutes(Source, NodeId),
     Earlier,
     ZoneTag,
-    /// How many writes of the second run the first one has, which is observed.
+    /// Requests the number of writes that the first (observed) node generation has seen from the second one.
     Seen(Run, Run),
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct Around {
-    /// What each member believes.
+    /// Each queried member's view of the cluster.
     pub beliefs: Map<NodeId, Rc<Belief>>,
-    /// All services of all members, as the observed node sees them; none before it told.
+    /// The services of all members as the observed node sees them, or `None` before the first response.
     pub services: Option<Rc<Vec<ServiceView>>>,
-    /// What may change at the observed node while it runs, as it is now.
+    /// The current values of the observed node's settings that can change at run time.
     pub config: Option<serde_json::Map<String, Value>>,
-    /// What came of the latest change of the configuration, member by member; none while it is not known.
+    /// Each member's result for the latest configuration change, or `None` while its response is pending.
     pub tuned: Map<NodeId, Option<Result<(), String>>>,
-    /// How the latest write through the observed node spreads.
+    /// The propagation of the latest write made from this dashboard.
     pub measured: Option<Rc<Measure>>,
-    /// The key of which the user wants to know who has what stands under it.
+    /// The tracked key, and the members' versions of it.
     pub sought: Option<Rc<Sought>>,
-    /// What the members remember, while that is being gathered.
+    /// The members' traces, while they are being collected for a recording.
     pub past: Option<Gathering>,
-    /// The tag by which the observed node tells zones apart.
+    /// Name of the member tag that the observed node uses to assign zones.
     pub zone_tag: Option<String>,
-    /// What nodes remember.
+    /// The incidents, per-minute member counts and earlier events that nodes have recorded.
     pub remembered: Remembered,
-    /// Writes that may have ended with a node that was observed.
+    /// Acknowledged writes that may have been lost with a previously observed node.
     pub at_risk: AtRisk,
-    /// The message that is looked at.
+    /// The gossip message that the user has opened.
     pub message: Option<Looked>,
-    /// A write that the observed node has not answered yet, by the number of its request.
+    /// The request ID and propagation measurement of a write that the observed node has not acknowledged yet.
     prepared: Option<(u64, Measure)>,
     waiting: Map<u64, Question>,
     asked_ms: Map<Question, u64>,
-    /// What is known of the members' traces.
+    /// How much of each member's trace has been fetched.
     pub traces: Traces,
-    /// Is the observed node too old to ask members for their messages?
+    /// Whether the observed node is too old to query members for their messages.
     is_talk_refused: bool,
-    /// Is it too old to ask them what they read under a key?
+    /// Whether the observed node is too old to query members for their versions of a key.
     pub is_versions_refused: bool,
     next_id: u64,
 }
 
 impl Around {
-    /// What was told of the latest write stays; nobody is asked about it any more.
+    /// Stops polling members for the latest write. The results so far are kept.
     pub fn end_measure(&mut self, now_ms: u64) {
         if let Some(measure) = &mut self.measured {
             Rc::make_mut(measure).ended_ms.get_or_insert(now_ms);
         }
     }
 
-    /// What of it holds through another node of the same cluster.
+    /// Returns the state that remains valid after a switch to another node of the same cluster.
     pub fn handed_over(self) -> Self {
         Self {
             measured: self.measured,
@@ -149,17 +152,18 @@ impl Around {
         }
     }
 
-    /// Asks how many writes the observed run has made.
+    /// Builds a query for the number of writes that the observed node has made since it started.
     pub fn ask_made(&mut self, status: &StatusView, now_ms: u64) -> Request {
         let run = (status.node.clone(), status.generation);
         self.ask(Question::Seen(run.clone(), run), &status.node, now_ms)
     }
 
-    /// What is to be asked now.
+    /// Returns the queries for the cluster's current state that are due at `now_ms`.
     pub fn due(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(own) = view.node() else { return Vec::new() };
         let mut due = vec![(Question::Services, SERVICES_MS)];
-        // Whoever lacks a write may be cut off from all that have it: that shows in their links.
+        // A member that is missing the write may be partitioned from all members that have it. The members'
+        // links reveal this.
         let is_lacked = self
             .measured
             .as_ref()
@@ -167,7 +171,7 @@ impl Around {
         for member in asked(view.members.values()) {
             let id = member.view.id.clone();
             if wants.events && !member.view.is_self {
-                // What happened before anyone asked is not what happens.
+                // Fetch events from now on only, so that older events do not appear as live ones.
                 self.traces.begin(&id, view.node_clock_us(now_ms));
                 let has_talk = wants.talk && !self.is_talk_refused;
                 let question =
@@ -190,12 +194,13 @@ impl Around {
         self.ask_due(due, own, now_ms)
     }
 
-    /// How many services are degraded or down.
+    /// Returns the number of services that are degraded or down.
     pub fn services_not_up(&self) -> usize {
         self.services.iter().flat_map(|all| all.iter()).filter(|it| it.health != Health::Up).count()
     }
 
-    /// What is to be asked now of what nodes remember.
+    /// Returns the due queries for recorded data: incidents, per-minute member counts, earlier events, write
+    /// counts and the zone tag.
     pub fn due_remembered(&mut self, view: &View, wants: Wants, now_ms: u64) -> Vec<Request> {
         let Some(status) = &view.status else { return Vec::new() };
         let (own, observed) = (&status.node, (status.node.clone(), status.generation));
@@ -207,13 +212,14 @@ impl Around {
         let witnesses =
             [(Source::Oldest, first), (Source::SecondOldest, oldest(first)), (Source::Observed, Some(own))];
         let seen = |run: &Run| Question::Seen(observed.clone(), run.clone());
-        // Any change of its store may be a write of its own, and any question may be refused.
+        // Query the observed node's write count after each change to its store, which may be a local write.
+        // Also repeat the query periodically, because it can be rejected.
         let has_moved =
             self.asked_ms.get(&seen(&observed)).is_some_and(|asked_ms| *asked_ms <= view.moved_ms);
         let mut due =
             vec![(Question::ZoneTag, MINUTES_MS), (seen(&observed), if has_moved { 0 } else { AGAIN_MS })];
         due.extend(self.at_risk.earlier(&observed).map(|run| (seen(run), SERVICES_MS)));
-        // Messages push other events out of the feed sooner than out of the node's memory.
+        // The feed includes messages, so it evicts other events sooner than the node's own trace does.
         let wants_earlier = self.remembered.events.is_none() || view.feed.has_forgotten();
         due.extend(wants_earlier.then_some((Question::Earlier, MINUTES_MS)));
         for (source, id) in witnesses {
@@ -228,7 +234,8 @@ impl Around {
         self.ask_due(due, own, now_ms)
     }
 
-    /// Asks those questions that were not asked for as long as stands beside them, in milliseconds.
+    /// Builds a request for each query in `due` whose interval has elapsed. The second element of each pair
+    /// is that interval, in milliseconds.
     fn ask_due(&mut self, due: Vec<(Question, u64)>, own: &NodeId, now_ms: u64) -> Vec<Request> {
         let requests = due.into_iter().filter_map(|(question, every_ms)| {
             let wait_ms =
@@ -240,13 +247,15 @@ impl Around {
         requests.collect()
     }
 
-    /// A write is asked of the observed node: if it comes about, its way is followed. `clock_us` is the node's clock.
+    /// Prepares to measure the propagation of a write, in case it succeeds. `clock_us` is the current time on
+    /// the observed node's clock.
     pub fn prepare(&mut self, request: &Request, own: &NodeId, clock_us: u64, now_ms: u64) {
         let key = request.command.key().to_owned();
         self.prepared = Some((request.id, Measure::new(request.id, key, own.clone(), clock_us, now_ms)));
     }
 
-    /// The observed node has answered a write. True if its way is followed from now on.
+    /// Handles the observed node's response to a write. Returns `true` if this starts measuring the
+    /// write's propagation.
     pub fn written(&mut self, id: u64, outcome: &Reply, members: &Map<NodeId, Rc<SeenMember>>) -> bool {
         let Some((_, measure)) = self.prepared.take_if(|(prepared, _)| *prepared == id) else { return false };
         if !matches!(outcome, Reply::Done(_) | Reply::Gone { changed: true }) {
@@ -256,13 +265,14 @@ impl Around {
         let asked: Vec<_> = asked(members.values()).map(|member| member.view.id.clone()).collect();
         let left_out = active.saturating_sub(asked.len());
         self.measured = Some(Rc::new(measure.among(asked.into_iter(), left_out)));
-        // Whoever was asked about the write before is asked about this one.
+        // Discard the arrival queries for the previous write, so that the new write is polled without delay.
         self.waiting.retain(|_, question| !matches!(question, Question::Arrival(_)));
         self.asked_ms.retain(|question, _| !matches!(question, Question::Arrival(_)));
         true
     }
 
-    /// From now on members are asked about this key, or about none. True if that is another one.
+    /// Sets or clears the tracked key, whose versions are queried from the members. Returns `true` if the
+    /// tracked key changed.
     pub fn seek(&mut self, key: Option<&str>) -> bool {
         if self.sought.as_ref().map(|sought| sought.key.as_str()) == key {
             return false;
@@ -273,20 +283,21 @@ impl Around {
         true
     }
 
-    /// What stood under a key at the observed node went, or under any key something may have changed.
+    /// Records that `key` was removed on the observed node. `None` means that any key may have changed.
     pub fn moved(&mut self, key: Option<&str>, now_ms: u64) {
         if let Some(sought) = self.sought.as_mut().filter(|sought| key.is_none_or(|key| sought.key == key)) {
             Rc::make_mut(sought).changed(now_ms);
         }
     }
 
-    /// Asks how the observed node is configured.
+    /// Builds a query for the observed node's configuration, and clears the results of the previous
+    /// configuration change.
     pub fn ask_config(&mut self, own: &NodeId, now_ms: u64) -> Request {
         self.tuned.clear();
         self.ask(Question::Config, own, now_ms)
     }
 
-    /// Asks members to change their configuration.
+    /// Builds the requests that apply configuration `changes` to each of `members`.
     pub fn tune(
         &mut self,
         members: Vec<NodeId>,
@@ -301,20 +312,22 @@ impl Around {
         members.into_iter().map(request).collect()
     }
 
-    /// Asks members for all that they remember.
+    /// Builds a query for the full trace of each of `members`.
     pub fn ask_past(&mut self, members: &[NodeId], own: &NodeId, now_ms: u64) -> Vec<Request> {
         self.past = Some(Gathering::new(members.iter().cloned(), now_ms));
         members.iter().map(|member| self.ask(Question::Past(member.clone()), own, now_ms)).collect()
     }
 
-    /// Looks at a message, or at none, and asks whoever is at its other end what it remembers of it.
+    /// Opens a gossip message, or closes it if `message` is `None`. Returns a query for the trace of the node
+    /// at the message's other end, if that node is known.
     pub fn look_at(&mut self, message: Option<Message>, own: &NodeId, now_ms: u64) -> Option<Request> {
         let other = message.as_ref().and_then(|message| message.other.clone());
         self.message = message.map(|message| Looked { message, told: None });
         other.map(|other| self.ask(Question::OtherEnd(other), own, now_ms))
     }
 
-    /// Takes in an answer. What happened at a member, if it was that.
+    /// Applies the response to a query. Returns the member's events if the query requested them, and an empty
+    /// `Account` otherwise.
     pub fn answer(&mut self, id: u64, outcome: Reply, now_ms: u64) -> Account {
         let Some(question) = self.waiting.remove(&id) else { return Account::default() };
         let asked_ms = self.asked_ms.get(&question).copied().unwrap_or_default();
@@ -325,7 +338,7 @@ impl Around {
         };
         match question {
             Question::Services => {
-                // What is as it was stays shared with what was kept of it.
+                // Keep the existing `Rc` if the list is unchanged, so that history snapshots share it.
                 if let Ok(list) = read::<ServiceList>(value)
                     && self.services.as_deref() != Some(&list.services)
                 {
@@ -364,14 +377,15 @@ impl Around {
             }
             Question::Beliefs(member) => self.believe(member, read::<MemberList>(value), now_ms),
             Question::Events(member) => {
-                // Its messages until now are passed over.
+                // This query skips the member's messages up to now, which leaves a gap in its message record.
                 self.traces.miss_talk(&member);
                 return self.traces.trace(member, read(value).unwrap_or_default());
             }
             Question::Talk(member) => match read::<PastView>(value) {
                 Ok(past) => return self.traces.talk(member, past, asked_ms, now_ms),
                 Err(why) => {
-                    // It may have been started again since, and forgotten what it had noted.
+                    // The member may have restarted since its last response, and lost the messages that it
+                    // had recorded.
                     self.traces.miss_talk(&member);
                     self.is_talk_refused |= is_too_old(&why);
                 }
@@ -393,7 +407,7 @@ impl Around {
                 }
             }
             Question::OtherEnd(member) => {
-                // By now another message may be looked at.
+                // The user may have opened another message since the query was sent.
                 let looked = self.message.as_mut().filter(|looked| looked.message.other == Some(member));
                 if let Some(looked) = looked {
                     looked.told = Some(read::<PastView>(value).map(|past| looked.message.told(&past)));
@@ -403,7 +417,7 @@ impl Around {
         Account::default()
     }
 
-    /// What of it is kept of a moment.
+    /// Returns a copy with only the fields that a history snapshot needs.
     pub fn kept(&self) -> Self {
         Self {
             beliefs: self.beliefs.clone(),
@@ -418,11 +432,11 @@ impl Around {
         }
     }
 
-    /// Another node is observed, or another life of it: nothing that was asked will be answered.
+    /// Abandons all pending queries, because the connection to the observed node has ended.
     pub fn interrupt(&mut self) {
         self.waiting.clear();
         (self.prepared, self.past) = (None, None);
-        // Whoever answers next may be newer.
+        // The next observed node may run a newer version.
         (self.is_talk_refused, self.is_versions_refused) = (false, false);
         if let Some(looked) = self.message.as_mut().filter(|looked| looked.told.is_none()) {
             looked.told = Some(Err("the connection was lost before the answer".to_owned()));
@@ -470,7 +484,7 @@ impl Around {
     fn number(&mut self, question: Question, now_ms: u64) -> u64 {
         self.next_id += 1;
         let id = IDS_FROM + self.next_id;
-        // One that was never answered is given up.
+        // Abandon any unanswered earlier instance of this query.
         self.waiting.retain(|_, asked| *asked != question);
         self.waiting.insert(id, question.clone());
         self.asked_ms.insert(question, now_ms);
@@ -498,12 +512,13 @@ impl Around {
     }
 }
 
-/// What is as it was stays what it was.
+/// Wraps `now` in an `Rc`, reusing `before` if the two values are equal.
 fn shared<T: PartialEq>(before: Option<&Rc<T>>, now: T) -> Rc<T> {
     before.filter(|before| ***before == now).map_or_else(|| Rc::new(now), Rc::clone)
 }
 
-/// Those that can be asked: active, with an address.
+/// Returns the members to query: at most `ASKED_MAX` active members that have an address or are the
+/// observed node.
 pub fn asked<'a>(
     members: impl Iterator<Item = &'a Rc<SeenMember>>,
 ) -> impl Iterator<Item = &'a Rc<SeenMember>> {
@@ -514,17 +529,18 @@ pub fn asked<'a>(
         .take(ASKED_MAX)
 }
 
-/// Does the observed node not know such a question?
+/// Returns `true` if the error means that the observed node does not support the query.
 fn is_too_old(why: &str) -> bool {
     why.starts_with("not a request")
 }
 
-/// What was answered, as what was asked for.
+/// Deserialises a response as `T`, or passes on its error.
 fn read<T: serde::de::DeserializeOwned>(value: Result<Json, String>) -> Result<T, String> {
     value.and_then(|value| serde_json::from_str(value.0.get()).map_err(|error| error.to_string()))
 }
 
-/// Who is not asked, and why.
+/// Returns a description of the active members that are not queried and the reasons, or `None` if all
+/// are queried.
 pub(in crate::live) fn unasked(view: &View) -> Option<String> {
     let asked: Vec<&NodeId> = asked(view.members.values()).map(|member| &member.view.id).collect();
     let active = view.members.values().filter(|member| member.view.status.is_active());
@@ -534,7 +550,8 @@ pub(in crate::live) fn unasked(view: &View) -> Option<String> {
     unasked_words(&addressless, unasked.len() - addressless.len())
 }
 
-/// Who is active and yet has no row, and why: those without an address, and those beyond the most that are asked.
+/// Describes the active members that are not queried: those without an address, and `too_many` others that
+/// exceed the limit.
 fn unasked_words(addressless: &[&str], too_many: usize) -> Option<String> {
     let counted = |count| counted(count, "member is", "members are");
     let addressless = match addressless {

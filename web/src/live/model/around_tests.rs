@@ -1,4 +1,4 @@
-//! Tests of the book of what other members say.
+//! Tests for queries to other members.
 
 use super::*;
 use crate::draw::nodes::WriteState;
@@ -102,7 +102,8 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
     around.prepare(&write(2, 2), &id("a"), 4_100_000, 1_100);
     assert!(!around.written(1, &Reply::Gone { changed: true }, &view.members), "an older one");
     assert!(around.written(2, &Reply::Gone { changed: true }, &view.members));
-    // Through another node of the cluster it can still be read, and nobody is asked by another clock.
+    // After a switch to another node, the measurement stays readable. Polling stops, because the new node has
+    // a different clock.
     let mut other = Around { measured: around.measured.clone(), ..Around::default() };
     other.end_measure(1_100);
     assert!(other.measured.is_some());
@@ -127,7 +128,7 @@ fn members_are_asked_what_they_read_under_the_key_in_question() {
     let due = around.due(&view, Wants::default(), 1_000);
     let versions = PeerQuery::Versions { key: "k".to_owned() };
     assert_eq!(asks(&due), [("a", PeerQuery::Services), ("b", versions)]);
-    // The entry of the fixture has no version.
+    // The fixture's entry has an empty version string.
     let told = answered(json!({ "register": "" }));
     around.answer(due[1].id, told, 1_100);
     view.around = around;

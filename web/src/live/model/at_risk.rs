@@ -1,5 +1,8 @@
-//! Writes that a node has confirmed and that may have ended with it. Each run of a node numbers its writes, and every node
-//! knows up to which number it has them. So the page notes how far the observed node has come, and asks the next one. Pure.
+//! Detects acknowledged writes that may have been lost with the node that acknowledged them.
+//!
+//! Each generation of a node numbers its writes, and every node knows up to which number it has them all. The
+//! dashboard records the observed node's write count and, after a failover, compares it with the count that
+//! the new node has seen. This module performs no I/O.
 
 use crate::format::{listed, when};
 use crate::live::model::state::{Entries, View};
@@ -8,47 +11,50 @@ use rumormill_core::ordered::Map;
 use rumormill_core::{Generation, Kind, NodeId, Status};
 use std::rc::Rc;
 
-/// A node that has just started fetches what the others have: it may lack writes for so long without a warning, in
-/// milliseconds. A guess: three rounds.
+/// Time for which the observed node may be missing writes before a warning appears, in milliseconds. Three
+/// gossip rounds at the default interval give a newly started node time to sync.
 const PATIENCE_MS: u64 = 3_000;
 
-/// Most keys that a warning names.
+/// Maximum number of keys listed in a warning.
 const KEYS_MAX: usize = 3;
 
-/// Most letters of a value in it.
+/// Maximum number of characters of a value quoted in a warning.
 const VALUE_CHARS_MAX: usize = 40;
 
-/// A node between a start and its end.
+/// One generation of a node, from its start until it exits.
 pub type Run = (NodeId, Generation);
 
 #[derive(Debug, Clone, Default)]
 struct Writes {
-    /// How many the run has made, at least.
+    /// A lower bound on the number of writes that the node generation has made.
     made: u32,
-    /// What it read when the page last heard from it, and when that was, on its clock.
+    /// The node's entries when it was last observed, and the time of that observation in microseconds on
+    /// its clock.
     last: (Rc<Entries>, u64),
-    /// Since when the observed node says that it lacks some of them, on the page's clock.
+    /// Time at which the observed node first reported that it is missing some of these writes, in
+    /// milliseconds on the browser's clock.
     lacked_ms: Option<u64>,
-    /// Has it lacked them for long enough?
+    /// Whether the writes have been missing for at least `PATIENCE_MS`.
     is_overdue: bool,
-    /// What read otherwise when they were first overdue. What others change later has nothing to do with them, and what was
-    /// written again stays settled, whatever becomes of that write.
+    /// The entries that differed when the writes first became overdue. The list never grows, because later
+    /// changes are unrelated to the missing writes. An overwritten entry is removed permanently, even if the
+    /// new write is lost too.
     changed: Option<Vec<(String, Kind)>>,
 }
 
-/// The runs that the page has observed, until the present one has their writes.
+/// Tracks the writes of each observed node generation until the currently observed node has them all.
 #[derive(Debug, Clone, Default)]
 pub struct AtRisk {
     runs: Map<Run, Writes>,
 }
 
 impl AtRisk {
-    /// The runs whose writes the observed one may lack.
+    /// Returns the previously observed node generations whose writes `observed` may be missing.
     pub fn earlier<'a>(&'a self, observed: &'a Run) -> impl Iterator<Item = &'a Run> {
         self.runs.keys().filter(move |run| *run != observed)
     }
 
-    /// The observed run has said up to which write of a run it has all.
+    /// Records that `observed` has the first `seen` writes of the node generation `run`.
     pub fn take(&mut self, observed: &Run, run: Run, seen: u32, now_ms: u64) {
         if run == *observed {
             self.runs.insert(run, Writes { made: seen, ..Writes::default() });
@@ -59,7 +65,8 @@ impl AtRisk {
         }
     }
 
-    /// Another run is observed than this one, which read these entries then. What it had says nothing of the next.
+    /// Records the last entries of `run` when the dashboard stops observing it. Also resets the missing-write
+    /// timers, which do not apply to the next observed node.
     pub fn leave(&mut self, run: &Run, entries: &Rc<Entries>, at_us: u64) {
         self.runs.values_mut().for_each(|writes| (writes.lacked_ms, writes.is_overdue) = (None, false));
         if let Some(writes) = self.runs.get_mut(run) {
@@ -67,7 +74,8 @@ impl AtRisk {
         }
     }
 
-    /// Notes what has changed with the writes that are lacked for too long. The observed node reads these entries.
+    /// Marks writes as overdue if they have been missing for too long, and updates the lists of affected
+    /// entries. `entries` are the observed node's current entries.
     pub fn compare(&mut self, entries: &Entries, now_ms: u64) {
         for writes in self.runs.values_mut() {
             writes.is_overdue =
@@ -83,12 +91,13 @@ impl AtRisk {
         }
     }
 
-    /// The user has read the warning about a run.
+    /// Dismisses the warning about the writes of `run`.
     pub fn dismiss(&mut self, run: &Run) {
         self.runs.remove(run);
     }
 
-    /// The runs whose writes the observed node lacks, and that cannot send them; each with its warning.
+    /// Returns a warning for each node generation whose writes the observed node is missing and that can no
+    /// longer send them.
     pub fn warnings(&self, view: &View) -> Vec<(Run, String)> {
         let warning = |(run, writes): (&Run, &Writes)| {
             let ((node, generation), changed, own) = (run, writes.changed.as_ref()?, view.node()?);
@@ -96,7 +105,7 @@ impl AtRisk {
             let is_running =
                 member.is_some_and(|it| it.generation == *generation && it.status == Status::Alive);
             let keys = writes.last_shown(changed, &view.entries);
-            // Where all reads as it did, nothing is missed.
+            // Do not warn if the writer can still send its writes, or if no entry differs.
             if is_running || keys.is_empty() {
                 return None;
             }
@@ -117,20 +126,21 @@ impl AtRisk {
 }
 
 impl Writes {
-    /// Has a register been written since the run last read it?
+    /// Returns `true` if the register `at` has been overwritten since the writer was last observed.
     fn is_replaced(&self, at: &(String, Kind), now: &Entries) -> bool {
         let (before, at_us) = &self.last;
         now.get(at)
             .is_some_and(|now| now.view.stamp_us > before.get(at).map_or(Some(*at_us), |it| it.view.stamp_us))
     }
 
-    /// Does an entry read otherwise than it last did at the run, and not by a later write?
+    /// Returns `true` if the entry `at` differs from the writer's last observed version, and not because of a
+    /// later write.
     fn has_changed(&self, at: &(String, Kind), now: &Entries) -> bool {
         let [before, after] = [&*self.last.0, now].map(|entries| entries.get(at).map(|it| &it.view.version));
         before != after && !self.is_replaced(at, now)
     }
 
-    /// What the run last read under those of these keys that still read otherwise.
+    /// Describes the writer's last observed values for the entries in `changed` that still differ.
     fn last_shown(&self, changed: &[(String, Kind)], now: &Entries) -> String {
         let mut words = Vec::new();
         let mut differing = changed.iter().filter(|at| self.has_changed(at, now));
@@ -156,7 +166,8 @@ mod tests {
     use rumormill_api::{MemberView, PeerQuery, StatusView};
     use serde_json::json;
 
-    /// The observed node answers that it has so many writes of a's run 7, and none of any other. The warnings then.
+    /// Responds to the due write-count queries, and returns the resulting warnings. The observed node reports
+    /// `seen` writes from generation 7 of `a`, and none from other writers.
     fn warnings(view: &mut View, seen: u32, now_ms: u64) -> Vec<String> {
         let mut around = std::mem::take(&mut view.around);
         let due = around.due_remembered(view, Wants::default(), now_ms);
@@ -171,7 +182,7 @@ mod tests {
         view.around.at_risk.warnings(view).into_iter().map(|(_, words)| words).collect()
     }
 
-    /// A node with these keys, each written at such a time.
+    /// Returns a snapshot with the given keys, each paired with its write timestamp in microseconds.
     fn holding(status: StatusView, a: MemberView, keys: [(&str, u64); 3]) -> ServerMessage {
         let entries =
             keys.map(|(key, us)| EntryView { stamp_us: Some(us), version: us.to_string(), ..entry(key, 0) });
@@ -184,7 +195,7 @@ mod tests {
         }
     }
 
-    /// The page has seen a make three writes.
+    /// Returns a view in which the observed node `a` has made three writes.
     fn written() -> View {
         let mut view = View::default();
         view.apply(holding(status("a", 3), own("a"), [("old", 1), ("color", 5), ("port", 5)]), 0);

@@ -1,30 +1,33 @@
-//! What happened lately at the observed node: the newest records of its trace, and how many were not told. It keeps
-//! and picks; it neither words nor draws them.
+//! The event feed: the observed node's latest trace records, with markers where records are missing. This
+//! module stores and filters them; formatting and rendering happen elsewhere.
 
 use crate::ui::event_text::{self, Filter};
 use rumormill_core::{NodeId, TraceRecord};
 use std::{collections::VecDeque, rc::Rc};
 
-/// How many records are kept. A guess: some minutes of a quiet cluster, a second of a storm.
+/// Maximum number of lines in the feed. This covers a few minutes of an idle cluster, or about a second under
+/// heavy load.
 pub const LINES_MAX: usize = 2_000;
 
-/// So many events a second are a flood: the list is gone through in ten seconds.
+/// Rate, in events per second, that counts as a flood. At this rate the whole feed is replaced in
+/// ten seconds.
 const FLOOD_PER_S: u64 = LINES_MAX as u64 / 10;
 
-/// A kept record.
+/// One entry of the event feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Line {
-    /// Counts the lines of this feed, from 1: a line's name on the screen.
+    /// Sequence number within the feed, starting at 1. It identifies the line in the UI.
     pub number: u64,
     pub what: What,
-    /// Within one stretch its teller told everything, messages included; none if that is not known.
+    /// Identifies an interval in which the reporting node's trace is known to be gapless, including its
+    /// messages. `None` if records may be missing.
     pub stretch: Option<u64>,
-    /// Is its time one on the observed node's clock?
+    /// Whether the record's timestamp is on the observed node's clock.
     pub is_here: bool,
 }
 
 impl Line {
-    /// The record, if the line is one.
+    /// Returns the trace record, or `None` if the line is a marker.
     pub fn record(&self) -> Option<&TraceRecord> {
         match &self.what {
             What::Record(record) => Some(record),
@@ -33,39 +36,40 @@ impl Line {
     }
 }
 
-/// See [`Line`].
+/// The content of a [`Line`]: a trace record or a marker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum What {
     Record(TraceRecord),
-    /// So many records were dropped at the node before the next one.
+    /// The observed node dropped this many records before the next line.
     Dropped(u64),
-    /// More happened at this member than it tells at once; what it tells follows.
+    /// This member had more events than fit in one response. Its newest events follow.
     Unrecorded(NodeId),
-    /// The connection was lost; nothing is known of what happened until the next line.
+    /// The connection was lost, so the events between this line and the next are unknown.
     Gap,
-    /// The user ended the connection, or chose another node.
+    /// The user disconnected or selected another node.
     Closed,
-    /// The view is another node's from here on.
+    /// The following lines come from this newly observed node.
     Through(NodeId),
 }
 
-/// What another member told of what happened at it.
+/// The events that another member returned in one response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Account {
-    /// The records, oldest first.
+    /// The member's trace records, oldest first.
     pub records: Vec<TraceRecord>,
-    /// See [`Line::stretch`].
+    /// The gapless interval that the records belong to. See [`Line::stretch`].
     pub stretch: Option<u64>,
-    /// See [`Line::is_here`].
+    /// Whether the timestamps are on the observed node's clock. See [`Line::is_here`].
     pub is_here: bool,
-    /// Who had more to tell than this, if that was so.
+    /// The member's name, if its response was truncated.
     pub untold: Option<NodeId>,
 }
 
-/// The stretch of what the observed node tells of itself. What ends it has a line of its own.
+/// The `Line::stretch` value of the observed node's own records. It is constant, because marker lines show
+/// the gaps in those records.
 const OWN_STRETCH: u64 = 0;
 
-/// How many events there are a second.
+/// Measures the event rate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Pace {
     since_ms: u64,
@@ -74,27 +78,28 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// So many more events. `now_ms` is the page's clock.
+    /// Counts `events` additional events. `now_ms` is the time on the browser's clock.
     pub fn count(&mut self, events: u64, now_ms: u64) {
         let took_ms = now_ms.saturating_sub(self.since_ms);
         if took_ms >= 1_000 {
-            // After a silence nothing is known of a pace.
+            // After a long pause, the count no longer reflects the current rate.
             self.per_second = if took_ms < 3_000 { self.events * 1_000 / took_ms } else { 0 };
             (self.since_ms, self.events) = (now_ms, 0);
         }
         self.events += events;
     }
 
-    /// Events a second, if they are so many that most leave the list before they can be read.
+    /// Returns the number of events per second, if it is so high that most events leave the feed before they
+    /// can be read.
     pub fn flood(self) -> Option<u64> {
         Some(self.per_second).filter(|events| *events >= FLOOD_PER_S)
     }
 }
 
-/// The newest lines, oldest first.
+/// A bounded list of the latest events, oldest first.
 #[derive(Debug, Clone, Default)]
 pub struct Feed {
-    /// How many come a second.
+    /// The rate at which events arrive.
     pub pace: Pace,
     lines: VecDeque<Rc<Line>>,
     count: u64,
@@ -102,18 +107,20 @@ pub struct Feed {
 }
 
 impl Feed {
-    /// A feed that ended with these lines. So many there had been at least, if the last of them are not kept any more.
+    /// Rebuilds an earlier feed from its last `lines`. `count` is a lower bound on the total number of lines,
+    /// for the case that the newest ones were evicted from the history.
     pub fn restored(lines: VecDeque<Rc<Line>>, count: u64, dropped: u64) -> Self {
         let count = lines.back().map_or(count, |line| line.number.max(count));
         Self { pace: Pace::default(), lines, count, dropped }
     }
 
-    /// Takes in what a [`rumormill_api::ServerMessage::Trace`] holds.
+    /// Appends the contents of a [`rumormill_api::ServerMessage::Trace`].
     pub fn add(&mut self, records: Vec<TraceRecord>, dropped: u64) {
         if dropped > 0 {
             self.dropped = self.dropped.saturating_add(dropped);
             match self.lines.back().map(|line| &line.what) {
-                // A storm drops something before every batch: one line says it all.
+                // Under heavy load the node drops records before every batch, so merge consecutive markers
+                // into one.
                 Some(What::Dropped(before)) => {
                     let sum = before.saturating_add(dropped);
                     self.lines.pop_back();
@@ -127,7 +134,7 @@ impl Feed {
         }
     }
 
-    /// Takes in what another member told.
+    /// Appends the events that another member returned.
     pub fn add_account(&mut self, account: Account) {
         if let Some(member) = account.untold {
             self.push(What::Unrecorded(member));
@@ -137,7 +144,7 @@ impl Feed {
         }
     }
 
-    /// The connection was lost.
+    /// Marks a lost connection, unless the feed is empty or already ends with a disconnect marker.
     pub fn interrupt(&mut self) {
         let is_told =
             matches!(self.lines.back().map(|line| &line.what), None | Some(What::Gap | What::Closed));
@@ -146,40 +153,40 @@ impl Feed {
         }
     }
 
-    /// The connection is about to be ended on purpose.
+    /// Marks a deliberate disconnect.
     pub fn close(&mut self) {
         self.push(What::Closed);
     }
 
-    /// The view is another node's from now on.
+    /// Marks a switch to another observed node.
     pub fn through(&mut self, node: NodeId) {
         self.push(What::Through(node));
     }
 
-    /// All lines that are kept, oldest first.
+    /// Returns the retained lines, oldest first.
     pub fn lines(&self) -> impl DoubleEndedIterator<Item = &Rc<Line>> {
         self.lines.iter()
     }
 
-    /// How many lines there ever were: the newest one's number.
+    /// Returns the total number of lines ever added, which is also the newest line's number.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Were there lines that are not kept any more?
+    /// Returns `true` if any lines have been evicted.
     pub fn has_forgotten(&self) -> bool {
         self.lines.front().map_or(self.count > 0, |first| first.number > 1)
     }
 
-    /// How many records were dropped at the node in all.
+    /// Returns the total number of records that the observed node dropped.
     pub fn dropped(&self) -> u64 {
         self.dropped
     }
 
-    /// The newest lines that the filter takes, newest first. What breaks the feed is always among them. `earlier` goes on
-    /// where the feed begins.
+    /// Returns up to `most` lines that match `filter`, newest first. Marker lines always match. `earlier`
+    /// supplies the events from before the start of the feed.
     pub fn newest(&self, earlier: &[Rc<Line>], filter: &Filter, most: usize) -> Vec<Rc<Line>> {
-        // Sentences are made only for a search.
+        // Format a record's text only if there is a search term.
         let is_found = |record: &_| filter.words.is_empty() || filter.finds(&event_text::line(record).text);
         let is_wanted =
             |record: &TraceRecord| filter.shows(event_text::topic(&record.event)) && is_found(record);

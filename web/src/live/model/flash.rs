@@ -1,9 +1,9 @@
-//! Which records of a trace are gossip that can be drawn on its way. Pure; the drawing is the picture's.
+//! Extracts the gossip messages to animate from trace records. The `picture` module draws them.
 
 use crate::live::model::state::{Flash, View};
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 
-/// The messages among the records, the newest `most` of them, oldest first.
+/// Returns the newest `most` messages in `records`, oldest first.
 pub(in crate::live) fn flashes(records: &[TraceRecord], most: usize) -> Vec<Flash> {
     let newest_us = records.last().map_or(0, |record| record.at.as_micros());
     let mut found: Vec<_> =
@@ -12,7 +12,7 @@ pub(in crate::live) fn flashes(records: &[TraceRecord], most: usize) -> Vec<Flas
     found
 }
 
-/// The messages of the observed node in the time before a moment, in the order in which they were told.
+/// Returns the observed node's messages from the `within_us` microseconds up to `at_us`, in feed order.
 pub(in crate::live) fn flashes_before(view: &View, at_us: u64, within_us: u64) -> Vec<Flash> {
     let is_near = |record: &&TraceRecord| {
         let record_us = record.at.as_micros();
@@ -33,7 +33,7 @@ fn flash(record: &TraceRecord, newest_us: u64) -> Option<Flash> {
         TraceEvent::Node(Event::Received { from, kind, .. }) => (from.clone(), node, *kind),
         _ => return None,
     };
-    // A dashboard's own questions would make a calm cluster look busy.
+    // Hide the traffic that dashboards cause, because it would make an idle cluster look busy.
     if kind.is_for_observers() {
         return None;
     }

@@ -1,5 +1,8 @@
-//! What the page itself saw of the last minutes, so that it can be looked at again: a moment each second, and all lines
-//! of events. Moments share what did not change. Pure, and bounded: the oldest goes first. It reads no clock.
+//! The history behind the timeline: one snapshot of the view per second, and the event feed, for the last
+//! few minutes.
+//!
+//! Snapshots share unchanged data. The history is bounded and evicts its oldest data first. This module reads
+//! no clock and performs no I/O.
 
 use crate::live::model::feed::{Feed, Line};
 use crate::live::model::knowledge;
@@ -10,65 +13,69 @@ use std::{collections::VecDeque, rc::Rc};
 
 pub use crate::ui::time_bar::Step;
 
-/// How far back one can look, in microseconds of the observed node's clock: ten minutes.
+/// Length of the history, in microseconds on the observed node's clock (ten minutes).
 pub const KEPT_US: u64 = 600_000_000;
 
-/// How far apart two moments are at least, in microseconds.
+/// Minimum interval between periodic snapshots, in microseconds.
 const APART_US: u64 = 1_000_000;
 
-/// Most members, entries and beliefs in the lists of all moments together. A list that did not change is shared, and
-/// counts once.
-/// So ten minutes of a hundred members that all change each second are kept, and one minute of a thousand.
+/// Maximum total number of members, entries and membership matrix cells in all snapshots. An unchanged list
+/// is shared, and counts once. The limit allows ten minutes of 100 members that all change every second, or
+/// one minute of 1,000.
 const CELLS_MAX: usize = 60_000;
 
-/// Most lines. A guess: ten minutes of a quiet cluster, a second of a flood.
+/// Maximum number of event lines. This covers about ten minutes of an idle cluster, or a second of an
+/// event flood.
 const LINES_MAX: usize = 12_000;
 
-/// Most marks on the bar of time.
+/// Maximum number of marks on the timeline.
 const MARKS_MAX: usize = 60;
 
-/// Deeds nearer to each other than this are one mark, in microseconds.
+/// Timeline marks of the same kind are merged if they are closer than this, in microseconds.
 const MARKS_APART_US: u64 = 2_000_000;
 
-/// How it stood at a moment.
+/// A snapshot of the view at one point in time.
 #[derive(Debug, Clone)]
 struct Moment {
     view: View,
-    /// The newest line then, and how many had been dropped.
+    /// Number of the feed's newest line when the snapshot was taken.
     line: u64,
     dropped: u64,
     cells: usize,
-    /// The part of the members that was in sync, if anybody spoke.
+    /// The fraction of members that were in sync, or `None` if the dashboard was disconnected.
     in_sync: Option<f32>,
 }
 
-/// What a mark on the bar of time stands for.
+/// An event that is marked on the timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mark {
-    /// A member was held to be down from here on.
+    /// This member was marked as down.
     Down(NodeId),
-    /// So were others at about the same time.
+    /// This member and at least one other were marked as down at about the same time.
     DownWithOthers(NodeId),
-    /// Something was written.
+    /// This key changed.
     Wrote(String),
 }
 
-/// The last minutes.
+/// The snapshots, events and timeline marks of the last few minutes.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     moments: VecDeque<Moment>,
     lines: VecDeque<Rc<Line>>,
     marks: VecDeque<(u64, Mark)>,
     cells: usize,
-    /// The newest line that was looked at.
+    /// Number of the newest feed line that has been processed.
     seen: u64,
-    /// The newest moment that the observed node told of. Clocks are compared roughly, so others may seem to be ahead of it.
+    /// The latest timestamp from the observed node, in microseconds. Other members' events are clamped to it,
+    /// because inexact clock offsets can place them in the future.
     now_us: u64,
 }
 
 impl History {
-    /// Takes in what is new. Another cluster has another past. Another node of the same one goes on with it; if its clock is
-    /// behind, the moments go that would lie in its future.
+    /// Records the new events in `view`, and takes a snapshot if one is due.
+    ///
+    /// Switching to another cluster clears the history. Switching to another node of the same cluster
+    /// continues it, but discards the snapshots that are in the future by the new node's clock.
     pub fn note(&mut self, view: &View) {
         let (at_us, _) = view.told_at();
         let cluster = |view: &View| view.status.as_ref().map(|status| status.cluster.clone());
@@ -93,7 +100,7 @@ impl History {
         }
     }
 
-    /// Keeps this very moment.
+    /// Takes a snapshot of `view` immediately, and evicts data that exceeds the limits.
     pub fn keep(&mut self, view: &View) {
         let kept = view.kept();
         let cells = cells(&kept, self.moments.back().map(|moment| &moment.view));
@@ -135,7 +142,7 @@ impl History {
         self.seen = feed.count();
     }
 
-    /// When a line was, on the observed node's clock; none if that is not known.
+    /// Returns the time of a line on the observed node's clock, or `None` if it is unknown.
     fn time(&self, line: &Line) -> Option<u64> {
         let record = line.record().filter(|_| line.is_here)?;
         Some(record.at.as_micros().min(self.now_us))
@@ -158,22 +165,24 @@ impl History {
         self.marks.push_back((at_us, mark));
     }
 
-    /// As far back as one can look, on the observed node's clock.
+    /// Returns the time of the oldest snapshot, on the observed node's clock.
     pub fn first_us(&self) -> Option<u64> {
         self.moments.front().map(|first| first.view.told_at().0)
     }
 
-    /// What happened when, for the bar of time.
+    /// Returns the timeline marks and their times.
     pub fn marks(&self) -> impl Iterator<Item = &(u64, Mark)> {
         self.marks.iter()
     }
 
-    /// Which part of the members was in sync from each moment on; none where nobody spoke.
+    /// Returns the time of each snapshot and the fraction of members that were in sync. The fraction is
+    /// `None` if the dashboard was disconnected.
     pub fn in_sync(&self) -> impl Iterator<Item = (u64, Option<f32>)> {
         self.moments.iter().map(|moment| (moment.view.told_at().0, moment.in_sync))
     }
 
-    /// How it stood at a moment of the observed node's clock: the view, and the page's clock then.
+    /// Reconstructs the view at `at_us` on the observed node's clock. Also returns the corresponding time on
+    /// the browser's clock, in milliseconds.
     pub fn at(&self, at_us: u64) -> Option<(View, u64)> {
         let after = self.moments.partition_point(|moment| moment.view.told_at().0 <= at_us);
         let place = after.checked_sub(1).or(self.moments.front().map(|_| 0))?;
@@ -194,8 +203,8 @@ impl History {
         Some((view, heard_ms + at_us.saturating_sub(told_us) / 1_000))
     }
 
-    /// The lines up to a moment. Those that came in before the last kept moment count whatever time they name: other
-    /// members go by clocks of their own.
+    /// Returns the event lines up to `at_us`. Lines that arrived before the snapshot at index `place` are
+    /// included regardless of their timestamps, because other members use their own clocks.
     fn lines_until(&self, at_us: u64, place: usize) -> impl DoubleEndedIterator<Item = &Rc<Line>> {
         let line = self.moments[place].line;
         let next = self.moments.get(place + 1).map_or(u64::MAX, |next| next.line);
@@ -207,7 +216,7 @@ impl History {
         self.lines.iter().take(count)
     }
 
-    /// Where a step leads from a moment; none if it leads nowhere.
+    /// Returns the time that `step` moves to from `from_us`, or `None` if there is nothing to step to.
     pub fn step(&self, from_us: u64, step: Step) -> Option<u64> {
         let first_us = self.first_us()?;
         let own = self.moments.back()?.view.node().cloned();
@@ -230,7 +239,7 @@ impl History {
     }
 }
 
-/// How much a moment holds that is not shared with the one before.
+/// Returns the number of items in the snapshot `kept` that are not shared with the previous snapshot.
 fn cells(kept: &View, before: Option<&View>) -> usize {
     let mut cells = 1;
     if before.is_none_or(|before| !Rc::ptr_eq(&before.members, &kept.members)) {
@@ -251,7 +260,7 @@ fn cells(kept: &View, before: Option<&View>) -> usize {
     cells
 }
 
-/// What a record puts on the bar of time.
+/// Returns the timeline mark for a record, if it has one.
 fn mark(record: &TraceRecord) -> Option<Mark> {
     match &record.event {
         TraceEvent::Node(Event::Member { id, status: Status::Down, .. }) => Some(Mark::Down(id.clone())),
@@ -261,7 +270,7 @@ fn mark(record: &TraceRecord) -> Option<Mark> {
 }
 
 impl Feed {
-    /// The feed as it stood when these were its lines.
+    /// Rebuilds the feed as it was when `lines` ended.
     fn of<'a>(lines: impl DoubleEndedIterator<Item = &'a Rc<Line>>, count: u64, dropped: u64) -> Self {
         let mut newest: Vec<_> = lines.rev().take(crate::live::model::feed::LINES_MAX).cloned().collect();
         newest.reverse();

@@ -1,5 +1,6 @@
-//! Who has what stands under a key: each member is asked what it reads there, and whoever reads the same as the observed
-//! node has it. What nobody told is unknown, and stays so. Pure: it compares and words, and asks nobody.
+//! Determines which members have the tracked key. Each member is queried for its versions of the key, and it
+//! has the key if they equal the observed node's. Without a response, its state is unknown. This module
+//! compares and describes the responses; it sends no queries.
 
 use crate::draw::nodes::WriteState;
 use crate::format::counted;
@@ -8,41 +9,42 @@ use rumormill_core::ordered::Map;
 use rumormill_core::{Kind, NodeId, Status};
 use std::collections::BTreeMap;
 
-/// For how long an answer counts while newer questions fail, in milliseconds: some turns. A guess. A node that is asked
-/// much at once refuses some questions, which says nothing of the member.
+/// Time for which a response stays valid while later queries fail, in milliseconds (a few polls). A busy node
+/// rejects some queries, which implies nothing about the queried member.
 const KEPT_MS: u64 = 5_000;
 
-/// Most members of which it is said why nothing is known; the rest is counted.
+/// Maximum number of members whose unknown state is explained individually. The rest are only counted.
 const REASONS_MAX: usize = 2;
 
-/// What is read under a key, by kind.
+/// The version of each kind of value stored under a key.
 type Versions = BTreeMap<Kind, String>;
 
-/// What a member told.
+/// The results of querying one member for its versions of the tracked key.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Told {
-    /// What it reads, and when it said so, on the page's clock.
+    /// The arrival time of the last response, in milliseconds on the browser's clock, and the versions in it.
     read: Option<(u64, Versions)>,
-    /// Why the latest question was not answered, if it was not.
+    /// The error of the latest query, if it failed.
     error: Option<String>,
 }
 
-/// A key, and what was told of it.
+/// The tracked key, and the members' versions of it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sought {
     pub key: String,
     told: Map<NodeId, Told>,
-    /// On the page's clock: what stood there went, or everything was told anew. Entries tell of other changes.
+    /// Time of the latest removal of the key or full snapshot, in milliseconds on the browser's clock. The
+    /// entries themselves record the times of other changes.
     changed_ms: u64,
 }
 
 impl Sought {
-    /// A key of which nothing was told yet.
+    /// Starts tracking `key`, with no responses yet.
     pub fn new(key: String) -> Self {
         Self { key, told: Map::new(), changed_ms: 0 }
     }
 
-    /// A member has told, or not.
+    /// Records a member's response, or the error if the query failed.
     pub fn take(&mut self, member: NodeId, versions: Result<Versions, String>, now_ms: u64) {
         let told = self.told.or_insert_with(member, Told::default);
         match versions {
@@ -54,12 +56,14 @@ impl Sought {
         }
     }
 
-    /// What the observed node read there may be no more, and no entry says since when.
+    /// Records that the key may have changed on the observed node in a way that leaves no entry with a change
+    /// time, such as a delete.
     pub fn changed(&mut self, now_ms: u64) {
         self.changed_ms = now_ms;
     }
 
-    /// What is known of a member.
+    /// Returns whether `member` has the observed node's version of the key. If the observed node has no
+    /// value, `Has` means that the member still has one.
     pub fn has(&self, view: &View, member: &SeenMember) -> WriteState {
         let (own, changed_ms) = self.own(view);
         let is_nothing = own.is_empty();
@@ -74,7 +78,7 @@ impl Sought {
         }
         match self.read_by(member) {
             Some((_, read)) if !is_nothing && *read == own => WriteState::Has,
-            // What it read before the key changed here says nothing of what it reads now.
+            // A response from before the key's latest change does not show the member's current version.
             Some((at_ms, _)) if *at_ms < changed_ms => WriteState::Unknown,
             Some((_, read)) if is_nothing && !read.is_empty() => WriteState::Has,
             Some(_) => WriteState::Lacks,
@@ -86,7 +90,8 @@ impl Sought {
         self.told.get(&member.view.id)?.read.as_ref()
     }
 
-    /// Does a member read something else where a value may have expired? That leaves its hash the same.
+    /// Returns `true` if `member` reported a different version of a value that may have expired. Expiry does
+    /// not change the store hash, so comparing hashes cannot detect this.
     pub fn expires_otherwise(&self, view: &View, member: &SeenMember) -> bool {
         self.read_by(member).is_some_and(|(at_ms, read)| {
             let (own, changed_ms) = self.own(view);
@@ -96,7 +101,8 @@ impl Sought {
         })
     }
 
-    /// What the observed node reads, and when it last told of a change.
+    /// Returns the observed node's versions of the key, and the time of the key's latest change on the
+    /// browser's clock.
     fn own(&self, view: &View) -> (Versions, u64) {
         let (mut own, mut changed_ms) = (Versions::new(), self.changed_ms);
         let from = (self.key.clone(), Kind::Register);
@@ -110,7 +116,7 @@ impl Sought {
         (own, changed_ms)
     }
 
-    /// How many have it, in words, and why others are not known to.
+    /// Describes how many members have the key, and why the state of any others is unknown.
     pub fn words(&self, view: &View) -> String {
         let active = view.members.values().filter(|member| member.view.status.is_active());
         let known: Vec<_> = active.map(|member| (member, self.has(view, member))).collect();
@@ -141,7 +147,7 @@ impl Sought {
         words
     }
 
-    /// Why it is not known of a member.
+    /// Explains why it is unknown whether `member` has the key.
     fn reason(&self, view: &View, member: &SeenMember) -> String {
         let id = &member.view.id;
         let told = self.told.get(id);
@@ -164,7 +170,8 @@ impl Sought {
     }
 }
 
-/// Has it seen the same writes as the observed node?
+/// Returns `true` if the member's last reported store hash equals the observed node's, which means that both
+/// have seen the same writes.
 pub fn is_in_sync(view: &View, member: &SeenMember) -> bool {
     let own = view.status.as_deref().map(|status| &status.store.hash);
     member.view.report.as_ref().is_some_and(|report| Some(&report.store) == own)

@@ -1,34 +1,37 @@
-//! Which of the incidents that several nodes remember are shown. A node that was started, frozen or cut off meanwhile has seen
-//! only a part of an incident, or more than there was. So records are never merged: each is shown whole, in the name of its
-//! witness, or left out because another one covers it. Pure.
+//! Deduplicates the incidents that several nodes have recorded.
+//!
+//! A node that restarted, froze or was partitioned during an incident may have recorded it as shorter or
+//! longer than it was. Records are therefore never merged. Each one is either shown unchanged and attributed
+//! to the node that recorded it (its witness), or omitted because another record covers it.
 
 use rumormill_api::IncidentView;
 use rumormill_core::NodeId;
 
-/// Two nodes that notice the same do so at most so far apart, in microseconds. A guess.
+/// Maximum expected difference between the times at which two nodes notice the same event, in microseconds.
 pub const APART_US: u64 = 5_000_000;
 
-/// A first check takes less, in microseconds. A guess.
+/// Upper bound on the time that a service's first health check is expected to take, in microseconds.
 const FIRST_CHECK_US: u64 = 1_000_000;
 
-/// How a service's incident ends for a node that has lost the service's node.
+/// The outcome of a service's incident if the witness lost contact with the service's node.
 pub const GONE: &str = "gone with its node";
 
-/// An incident, and who saw it.
+/// An incident, and the node that recorded it.
 pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
 
-/// The incidents that no other one covers. Of two that cover each other the first stays.
+/// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
 pub fn distinct<'a>(
     all: impl Iterator<Item = Witnessed<'a>>,
     observed: &[IncidentView],
 ) -> Vec<Witnessed<'a>> {
-    // How things stand now is the observed node's to say.
+    // An incident counts as ongoing only if the observed node also reports it as ongoing.
     let is_held = |it: &IncidentView| {
         observed.iter().any(|own| lasts(own) && is_same_run(own, it) && own.state == it.state)
     };
     let mut kept: Vec<Witnessed<'a>> = Vec::new();
     for (new, witness) in all.filter(|(it, _)| !is_start(it) && (!lasts(it) || is_held(it))) {
-        // What one node tells apart is apart. But it may have told the same twice.
+        // Two records from the same witness are separate incidents, unless they start at the same time and
+        // are thus duplicates.
         let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
         if !kept.iter().any(|it| is_rival(it) && covers(it.0, new)) {
             kept.retain(|it| !(is_rival(it) && covers(new, it.0)));
@@ -38,8 +41,10 @@ pub fn distinct<'a>(
     kept
 }
 
-/// Does `a` tell all that `b` tells? Nobody hears of an end before it has come, so who hears of it much later was frozen or cut
-/// off, and never takes the place of who heard of it in time.
+/// Returns `true` if `a` contains all the information in `b`.
+///
+/// A node cannot learn of an incident's end before it happens, so a witness with a much later end time was
+/// frozen or partitioned. Its record never replaces that of a witness that learned of the end promptly.
 fn covers(a: &IncidentView, b: &IncidentView) -> bool {
     if !is_same_run(a, b) {
         return false;
@@ -51,7 +56,7 @@ fn covers(a: &IncidentView, b: &IncidentView) -> bool {
     let ends_in_time = a_until_us <= b_until_us.saturating_add(APART_US);
     let is_alike = a.state == b.state;
     if ends(a, "restarted") && ends(b, "restarted") {
-        // A run ends once.
+        // A node generation ends only once, so both records refer to the same restart.
         let is_same_end = match a.service {
             None => is_instant(b) || (a.state == "left") == (b.state == "left"),
             Some(_) => is_alike,
@@ -73,7 +78,8 @@ fn is_same_run(a: &IncidentView, b: &IncidentView) -> bool {
     (a.generation, &a.node, &a.service) == (b.generation, &b.node, &b.service)
 }
 
-/// A service is down from its node's start until its first check.
+/// Returns `true` if the incident only reflects that a service is down between its node's start and its first
+/// health check.
 fn is_start(it: &IncidentView) -> bool {
     it.service.is_some()
         && it.began_earlier
@@ -88,12 +94,13 @@ pub fn lasts(incident: &IncidentView) -> bool {
     incident.until_us.is_none()
 }
 
-/// Was it over when it was noticed? So is the restart of a member that nobody has missed.
+/// Returns `true` if the incident had ended by the time it was noticed, as when a member restarts before it
+/// is suspected.
 pub fn is_instant(incident: &IncidentView) -> bool {
     incident.until_us == Some(incident.since_us)
 }
 
-/// Does it say that this member is suspected, down or away at present?
+/// Returns `true` if the incident shows that `member` is currently suspected, down or has left.
 pub fn is_absence_of(incident: &IncidentView, member: &NodeId) -> bool {
     incident.node == *member && incident.service.is_none() && lasts(incident)
 }

@@ -1,5 +1,5 @@
-//! What the observed node believes of each member, and what each member knows compared with it. Derived anew from the
-//! view whenever it is shown; nothing is stored.
+//! Derives each member's health, and its sync state relative to the observed node. The results are recomputed
+//! from the view whenever they are displayed; nothing is stored.
 
 use crate::draw::{
     layout::Point,
@@ -9,27 +9,29 @@ use crate::live::model::state::{SeenMember, View};
 use crate::live::model::words::short;
 use rumormill_core::{NodeId, Status, sort::sort_by};
 
-/// An answer owed for longer than this is worth a look: a round trip takes milliseconds. A guess.
+/// A member is shown as unresponsive after a response has been pending for this many milliseconds. A normal
+/// round trip is far shorter.
 const SILENT_FROM_MS: u64 = 1_000;
 
-/// How a member does, the ones that need attention first.
+/// A member's health. The variants that need the most attention sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Health {
-    /// Held to be down.
+    /// The member is marked as down.
     Down,
-    /// Did not answer someone, and has not denied that yet.
+    /// The member failed a probe and has not refuted the suspicion yet.
     Suspect,
-    /// Alive, but owes an answer.
+    /// The member is alive, but a response from it is overdue.
     Silent,
-    /// Started, not yet in.
+    /// The member has started but has not joined yet.
     Joining,
     Alive,
-    /// Said goodbye.
+    /// The member is leaving or has left gracefully.
     Left,
 }
 
 impl Health {
-    /// What the observed node's word adds up to.
+    /// Derives a member's health from its status and from how long the observed node has been waiting for
+    /// its response.
     pub fn of(status: Status, unanswered_ms: Option<u64>) -> Self {
         match status {
             Status::Down => Self::Down,
@@ -52,35 +54,37 @@ impl Health {
         }
     }
 
-    /// Is it expected to know what the others know?
+    /// Returns `true` if the member is expected to receive the cluster's writes.
     pub fn is_active(self) -> bool {
         matches!(self, Self::Suspect | Self::Silent | Self::Joining | Self::Alive)
     }
 }
 
-/// What a member had seen when it last said so, beside what the observed node has seen now.
+/// The writes that a member had seen at its last status report, compared with those that the observed node
+/// has seen now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Knowledge {
-    /// It is the observed node itself.
+    /// The member is the observed node.
     Itself,
-    /// It has not been asked, or has not answered.
+    /// No status report has been received from the member.
     Unknown,
-    /// It was last heard before the newest write came here, so the two cannot be compared.
+    /// The member's report predates the observed node's latest write, so the two cannot be compared.
     Outdated,
-    /// It had seen exactly the same.
+    /// The member had seen exactly the same writes as the observed node.
     InSync,
-    /// It had seen so many writes fewer.
+    /// The member had seen this many fewer writes than the observed node.
     Behind(u64),
-    /// It had seen so many writes more.
+    /// The member had seen this many more writes than the observed node.
     Ahead(u64),
-    /// As many, but not the same ones.
+    /// The member had seen as many writes as the observed node, but not the same ones.
     Differs,
-    /// The same writes, but it reads the key in question otherwise: values expire at each node by themselves.
+    /// The member had seen the same writes, but its value of the tracked key differs, because each node
+    /// expires values independently.
     ReadsOtherwise,
 }
 
 impl Knowledge {
-    /// Is it known to have what the observed node has?
+    /// Returns `true` if the member is known to have the same data as the observed node.
     pub fn agrees(self) -> bool {
         matches!(self, Self::InSync | Self::Itself)
     }
@@ -100,25 +104,25 @@ impl Knowledge {
     }
 }
 
-/// One row of the members' table; one point of the ring.
+/// The displayed state of one member, used by both the member table and the diagram.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MemberRow {
     pub id: NodeId,
-    /// Is it the observed node?
+    /// Whether this member is the observed node.
     pub is_self: bool,
     pub health: Health,
     pub address: Option<String>,
-    /// Which life of it.
+    /// The member's SWIM incarnation number.
     pub incarnation: u64,
     pub is_linked: bool,
-    /// For how long it has owed an answer, in milliseconds.
+    /// Time for which the observed node has been waiting for a response from the member, in milliseconds.
     pub unanswered_ms: Option<u64>,
     pub knowledge: Knowledge,
-    /// How many members it holds active, and how many it knows.
+    /// The number of active members and the total number of members in this member's list.
     pub sees: Option<(u32, u32)>,
-    /// How old its report is, in milliseconds.
+    /// Age of the member's last status report, in milliseconds.
     pub report_age_ms: Option<u64>,
-    /// Does it have what stands under the key in question, if there is one?
+    /// Whether the member has the tracked key, or `None` if no key is tracked.
     pub has: Option<WriteState>,
 }
 
@@ -136,16 +140,17 @@ impl From<Health> for State {
 }
 
 impl MemberRow {
-    /// The member at its place, as it is drawn.
+    /// Converts the row into a diagram node at position `at`.
     pub fn node(&self, at: Point) -> Node {
-        // Where nothing in particular is asked about, it is open whether those that said something else know all.
+        // Without a tracked key, draw members that are in sync in the plain style (`Lacks`), and all others
+        // as unknown.
         let news =
             self.has.unwrap_or(if self.knowledge.agrees() { WriteState::Lacks } else { WriteState::Unknown });
         Node { at, state: self.health.into(), news }
     }
 }
 
-/// The members, those that need attention first, then by name.
+/// Returns a row for each member. Members that need attention come first, and ties are sorted by name.
 pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
     let mut rows: Vec<_> = view.members.values().map(|member| row(member, view, now_ms)).collect();
     sort_by(&mut rows, |a, b| rank(a).cmp(&rank(b)).then_with(|| a.id.cmp(&b.id)));
@@ -155,7 +160,8 @@ pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
 pub fn row(member: &SeenMember, view: &View, now_ms: u64) -> MemberRow {
     let seen = &member.view;
     let clock_us = view.node_clock_us(now_ms);
-    // A silence grows until the node says otherwise; once the node itself is silent, nobody knows.
+    // Extrapolate the waiting time between updates, but only while the dashboard is connected to the
+    // observed node.
     let unanswered_ms = seen.unanswered_ms.map(|silent| match view.is_current() {
         true => silent + clock_us.saturating_sub(member.told_us) / 1_000,
         false => silent,
@@ -180,24 +186,24 @@ pub fn row(member: &SeenMember, view: &View, now_ms: u64) -> MemberRow {
     }
 }
 
-/// How far the newest write has come, in words.
+/// Summarises how many members are in sync with the observed node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Spread {
-    /// Nobody has spoken yet.
+    /// There are no active members to compare, as before the first snapshot.
     Unknown,
-    /// Every active member has seen what the observed node has seen.
+    /// Every active member has seen the same writes as the observed node.
     Converged { of: usize },
-    /// Some have not, or have not said so.
+    /// Some active members are not in sync, or have not reported yet.
     Spreading {
-        /// How many have, the observed node included.
+        /// Number of members that are in sync, including the observed node.
         informed: usize,
-        /// How many are active.
+        /// Number of active members, excluding suspected ones.
         of: usize,
     },
 }
 
 pub fn spread(rows: &[MemberRow]) -> Spread {
-    // Nobody can say what a suspected one holds.
+    // Exclude suspected members, because the state of their stores is unknown.
     let active = rows.iter().filter(|row| row.health.is_active() && row.health != Health::Suspect);
     let of = active.clone().count();
     let informed = active.filter(|row| row.knowledge.agrees()).count();
@@ -208,8 +214,8 @@ pub fn spread(rows: &[MemberRow]) -> Spread {
     }
 }
 
-/// The part of the members that is up and, as far as is known, has what the observed node has. Who has left does not count.
-/// None while nobody speaks.
+/// Returns the fraction of members that are up and not known to be missing writes, or `None` while the
+/// dashboard is disconnected. Members that have left are not counted.
 pub fn part_in_sync(view: &View, now_ms: u64) -> Option<f32> {
     let rows = view.members.values().map(|member| row(member, view, now_ms));
     let (mut well, mut all) = (0, 0);
@@ -221,8 +227,8 @@ pub fn part_in_sync(view: &View, now_ms: u64) -> Option<f32> {
     (all > 0 && view.is_current()).then(|| well as f32 / all as f32)
 }
 
-/// The title and the words of a warning, if the observed node holds at least half of the nodes to be down, and more than one. Pages in
-/// browsers come and go, and do not count.
+/// Returns the title and text of a warning if the observed node considers at least half of the nodes down,
+/// and more than one. Browser clients are not counted, because they disconnect routinely.
 pub fn minority(view: &View) -> Option<(String, String)> {
     let own = short(view.node().filter(|_| view.is_current())?);
     let nodes =
@@ -243,7 +249,8 @@ fn own_view_kind(status: &rumormill_api::StatusView) -> (u32, u32) {
     (active.map(|(_, count)| count).sum(), status.members.values().sum())
 }
 
-/// Who needs attention comes first; among those that are well, who does not know everything yet.
+/// Returns the sort key of a row: members that need attention come first, and among alive members, those that
+/// are not in sync.
 fn rank(row: &MemberRow) -> (Health, bool) {
     (row.health, row.health == Health::Alive && row.knowledge.agrees())
 }

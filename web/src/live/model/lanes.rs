@@ -1,5 +1,5 @@
-//! What the space-time view knows: who sent what to whom, when each end of it was told, and what else happened to whom.
-//! Put together from the lines of events. Pure: it reads no clock and draws nothing.
+//! The model of the sequence diagram: a lane for each member, the messages between lanes, and key and status
+//! changes. It is built from the event feed. This module reads no clock and draws nothing.
 
 use crate::draw::{
     labels::cut,
@@ -14,39 +14,43 @@ use crate::live::model::state::View;
 use rumormill_core::sort::{sort, sort_by};
 use rumormill_core::{Event, NodeId, Status, TraceEvent, TraceRecord};
 
-/// Most lines in the picture when all members have one, and when some have.
+/// Maximum cluster size at which every member gets a lane. A larger cluster gets at most
+/// `LANES_OF_SOME` lanes.
 pub(in crate::live) const LANES_MAX: usize = 30;
 const LANES_OF_SOME: usize = 20;
 
-/// The longest name that is drawn, in characters.
+/// Maximum length of a lane's label, in characters.
 const NAME_CHARS_MAX: usize = 12;
 
-/// Room above the lanes.
+/// Margin above the first lane, in pixels.
 const TOP: f32 = 4.0;
 
-/// Two ends further apart than this are of two messages, in microseconds: a node that was started again counts anew.
+/// Maximum time between the send and receive records of one message, in microseconds. Records that are
+/// further apart belong to different messages, because a restarted node reuses message numbers.
 const UNDER_WAY_MAX_US: u64 = 5_000_000;
 
-/// A receiver that has noted messages so long after the sending would have noted this one, in microseconds.
+/// A message counts as lost only if the receiver's gapless record extends this many microseconds past the
+/// send time.
 const NOTED_AFTER_US: u64 = 1_000_000;
 
-/// A message, as far as its ends were told.
+/// A message between two lanes, built from the sender's record, the receiver's record, or both.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::live) struct Talk {
-    /// The lanes of sender and receiver.
+    /// The lane indices of the sender and the receiver.
     pub lanes: (usize, usize),
-    /// When it was sent, if the sender told.
+    /// Send time in microseconds, if the sender's record is available.
     pub sent_us: Option<u64>,
-    /// When it came in, if the receiver told.
+    /// Arrival time in microseconds, if the receiver's record is available.
     pub came_us: Option<u64>,
-    /// Did the receiver note messages then, and not this one?
+    /// Whether the receiver was recording messages at the time and did not record this one.
     pub is_missing: bool,
-    /// One end of it, to be looked at.
+    /// The sender's or the receiver's record, which opens when the user clicks the message.
     pub message: Message,
 }
 
 impl Talk {
-    /// Is it the one that this end is of? Greetings have no number, so their times tell them apart.
+    /// Returns `true` if `end` is a record of this message. Handshake messages have no number, so they are
+    /// compared by timestamp.
     pub(in crate::live) fn is_of(&self, end: &Message) -> bool {
         let one = &self.message;
         (one.number, one.kind, one.ends()) == (end.number, end.kind, end.ends())
@@ -54,43 +58,44 @@ impl Talk {
     }
 }
 
-/// Something that happened to a member.
+/// An event that is marked on a member's lane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::live) enum Sign {
-    /// A key reads differently there.
+    /// A key changed on the member.
     Changed,
-    /// It was held to be down from then on.
+    /// The member was marked as down.
     Down,
-    /// It was suspected.
+    /// The member became suspected.
     Suspect,
-    /// It takes part from then on.
+    /// The member became alive, and was not down before.
     Alive,
-    /// The same, after it was held to be down.
+    /// The member became active again after it had been marked as down.
     Back,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::live) struct Lanes {
-    /// Who has a lane, from the top.
+    /// The members that have a lane, from top to bottom.
     pub members: Vec<NodeId>,
     pub talks: Vec<Talk>,
-    /// What else happened: lane, time, what.
+    /// Key and status changes, as lane index, time in microseconds and kind.
     pub signs: Vec<(usize, u64, Sign)>,
-    /// When each lane last read the key in question differently, as far as it was told.
+    /// For each lane, the time of the latest recorded change of the tracked key, in microseconds.
     pub learned_us: Vec<Option<u64>>,
-    /// Where nothing is known from: lost connections and another node.
+    /// The times at which the event feed was interrupted by a disconnect or a switch to another node,
+    /// in microseconds.
     pub breaks_us: Vec<u64>,
-    /// How many events were dropped at the node.
+    /// Number of events that the observed node dropped.
     pub dropped: u64,
-    /// Had a member more to tell than it tells at once?
+    /// Whether any member's response was truncated.
     pub is_cut: bool,
-    /// When the oldest line that is kept was.
+    /// Time of the oldest record in the event feed, in microseconds.
     pub since_us: Option<u64>,
-    /// Were there lines before it, which are not kept?
+    /// Whether older records have been evicted from the event feed.
     pub is_full: bool,
 }
 
-/// One end of a message, before the other is found.
+/// A send or receive record that has not been paired with its counterpart yet.
 struct Half {
     from: usize,
     to: usize,
@@ -98,25 +103,28 @@ struct Half {
     message: Message,
 }
 
-/// When each lane noted messages, as far as the page was told all of them.
+/// For each lane, the intervals in which the dashboard has a gapless record of its messages.
 struct Noted {
-    /// The observed node's lane.
+    /// Index of the observed node's lane.
     own: Option<usize>,
-    /// How often nothing was known of anyone, and of the observed node alone.
+    /// The number of feed interruptions so far that affect all lanes, and the number that affect only the
+    /// observed node's lane.
     breaks: (u64, u64),
     lanes: Vec<Vec<Stretch>>,
 }
 
-/// A time in which all messages of a lane were told.
+/// An interval in which all messages of one lane are known.
 struct Stretch {
-    /// What tells it from others: the breaks before it, and the teller's number.
+    /// Identifies the interval by the two interruption counts in `Noted::breaks` and the
+    /// records' `Line::stretch`.
     name: (u64, u64, u64),
     first_us: u64,
     last_us: u64,
 }
 
 impl Noted {
-    /// A lane told of a message. What it told with messages left out says nothing of those that are not there.
+    /// Extends a lane's gapless interval to a message recorded at `at_us`. A record without an interval
+    /// `number` is ignored, because messages around it may be missing.
     fn note(&mut self, lane: usize, number: Option<u64>, at_us: u64) {
         let Some(number) = number else { return };
         let (all, own) = self.breaks;
@@ -129,7 +137,8 @@ impl Noted {
         }
     }
 
-    /// Would a lane have noted what was sent to it then, and told?
+    /// Returns `true` if the record of `lane` is complete enough that it would contain a delivered message
+    /// sent at `sent_us`.
     fn is_sure(&self, lane: usize, sent_us: u64) -> bool {
         let is_around = |stretch: &Stretch| {
             stretch.first_us <= sent_us && stretch.last_us >= sent_us.saturating_add(NOTED_AFTER_US)
@@ -139,7 +148,7 @@ impl Noted {
 }
 
 impl Lanes {
-    /// What happened from a moment on.
+    /// Builds the lanes from the feed's events at or after `from_us`.
     pub(in crate::live) fn new(view: &View, selected: Option<&NodeId>, from_us: u64) -> Self {
         let records: Vec<&TraceRecord> = view.feed.lines().filter_map(|line| line.record()).collect();
         let members = members(view, selected, &records);
@@ -202,12 +211,13 @@ impl Lanes {
                 self.signs.push((lane, at_us, Sign::Changed));
                 let is_sought = view.around.sought.as_ref().is_some_and(|sought| sought.key == key.as_str());
                 if is_sought {
-                    // Lines come in the order in which they were told, not in that of their times.
+                    // Feed lines are in order of arrival, not of timestamp, so keep the maximum.
                     let learned = &mut self.learned_us[lane];
                     *learned = (*learned).max(Some(at_us));
                 }
             }
-            // Many members tell the same of one; what the observed node holds is what the other views show.
+            // Many members report the same status change. Use only the observed node's report, as the other
+            // views do.
             (TraceEvent::Node(Event::Member { id, status, was, .. }), _)
                 if record.node.as_ref() == view.node() =>
             {
@@ -224,7 +234,8 @@ impl Lanes {
         }
     }
 
-    /// The phases of a lane, with the times in which its member was held to be down before it came back.
+    /// Adds past outages to a lane's `phases`: the periods in which its member was marked as down before
+    /// it returned.
     fn with_outages(&self, lane: usize, mut phases: Vec<(u64, Phase)>) -> Vec<(u64, Phase)> {
         let mut down_us = 0;
         for &(_, at_us, sign) in self.signs.iter().filter(|(of, ..)| *of == lane) {
@@ -241,7 +252,8 @@ impl Lanes {
         phases
     }
 
-    /// The diagram, but for its moment, its size and what is selected. `rows` are all members, by name.
+    /// Builds the diagram, except for its time, size and selection. `rows` must contain all members, sorted
+    /// by name.
     pub(in crate::live) fn diagram(&self, rows: &[MemberRow]) -> Diagram {
         let ids: Vec<&str> = self.members.iter().map(NodeId::as_str).collect();
         let lane = |((at, id), name): ((usize, &NodeId), String)| {
@@ -277,18 +289,19 @@ impl Lanes {
         }
     }
 
-    /// What a member was, as far as that is known.
+    /// Returns the known phases of a lane, each with its start time in microseconds.
     fn phases(&self, lane: usize, row: Option<&MemberRow>) -> Vec<(u64, Phase)> {
         match row.map(|row| (row.health, row.has)) {
             Some((Health::Down, _)) => {
-                // Before it was held to be down it was not.
+                // Draw the member as up until it was last marked as down.
                 let mut signs = self.signs.iter().rev();
                 let turned = signs.find(|(of, _, sign)| *of == lane && *sign == Sign::Down);
                 vec![(0, Phase::Up), (turned.map_or(0, |(_, at_us, _)| *at_us), Phase::Down)]
             }
             Some((Health::Left, _)) | None => vec![(0, Phase::Left)],
             Some((_, Some(WriteState::Has))) => {
-                // Of a member that tells no events it is only known that it has the change by now.
+                // If the member's events are unavailable, it is known to have the change now, but not
+                // since when.
                 match (self.learned_us[lane], self.learned_us.iter().flatten().min()) {
                     (Some(at_us), _) => vec![(0, Phase::Up), (at_us, Phase::Fresh)],
                     (None, Some(first_us)) => vec![(0, Phase::Up), (*first_us, Phase::Unrecorded)],
@@ -301,15 +314,15 @@ impl Lanes {
         }
     }
 
-    /// How many messages one lane sent and received, in words.
+    /// Describes the number of messages that a lane sent or received.
     pub(in crate::live) fn words(&self, lane: usize) -> String {
         let count = self.talks.iter().filter(|talk| talk.lanes.0 == lane || talk.lanes.1 == lane).count();
         counted(count, "message", "messages")
     }
 }
 
-/// Who has a lane: all members of a small cluster, else the observed node, the selected one, and those that said something
-/// last.
+/// Returns the members that get a lane. In a small cluster these are all members. Otherwise they are the
+/// observed node, the selected member, and the members with the most recent messages.
 fn members(view: &View, selected: Option<&NodeId>, records: &[&TraceRecord]) -> Vec<NodeId> {
     if view.members.len() <= LANES_MAX {
         return view.members.keys().cloned().collect();
@@ -335,7 +348,7 @@ fn half(message: Message, place: &impl Fn(&NodeId) -> Option<usize>) -> Option<H
     Some(Half { from, to, at_us: message.at_us, message })
 }
 
-/// Puts the two ends of each message together.
+/// Pairs the send and receive records of each message, and marks lost messages.
 fn joined(mut halves: Vec<Half>, noted: &Noted) -> Vec<Talk> {
     let key = |half: &Half| (half.from, half.to, half.message.number, half.at_us);
     sort_by(&mut halves, |a, b| key(a).cmp(&key(b)));
@@ -402,7 +415,7 @@ mod tests {
         record(node, at_us, Event::Received { from: id(from), number, kind, bytes: 9, news: true })
     }
 
-    /// From which lane to which, when it was sent and when it came in, and is it missing?
+    /// A message's sender lane, receiver lane, send time, arrival time, and whether it is lost.
     type Drawn = (usize, usize, Option<u64>, Option<u64>, bool);
 
     fn talks(records: Vec<TraceRecord>) -> Vec<Drawn> {

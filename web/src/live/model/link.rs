@@ -1,24 +1,24 @@
-//! What the page's address says of Live: which node is looked through, how its members are shown, and which of them is
-//! selected. Pure text in, pure text out.
+//! Parses and formats Live's URL query, which stores the observed node, the view, the tracked key and the
+//! selected member.
 
 use crate::lab::model::view_kind::ViewKind;
 use crate::route::{decode, encode, value};
 use rumormill_core::NodeId;
 
-/// What the address says.
+/// The state of Live that is stored in the URL.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Link {
-    /// The node, as someone gave it; none means that the user will say.
+    /// The observed node's address, not yet validated, or `None` if the URL names no node.
     pub node: Option<String>,
-    /// How the members are shown; the ring goes without saying.
+    /// The selected view. The ring view is the default, and is omitted from the URL.
     pub shown: ViewKind,
-    /// The key of which it is shown who has what stands there.
+    /// The tracked key. The diagram shows which members have it.
     pub key: Option<String>,
     pub selected: Option<NodeId>,
 }
 
 impl Link {
-    /// Reads it; what makes no sense is as if it were not there.
+    /// Parses a URL query, ignoring invalid parameters.
     pub fn parse(query: &str) -> Self {
         let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
         let shown = value("view").and_then(|view| ViewKind::parse(&view));
@@ -31,7 +31,7 @@ impl Link {
     }
 }
 
-/// The query of an address.
+/// Formats the link as a URL query.
 impl std::fmt::Display for Link {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let view = Some(self.shown).filter(|shown| *shown != ViewKind::Ring).map(ViewKind::as_str);

@@ -1,5 +1,6 @@
-//! How one write spread, as its members tell it: when each had it, on the observed node's clock. A pure book of who was
-//! asked and what came of it; it reads no clock and sends nothing.
+//! Measures the propagation of one write: the time at which it reached each member, on the observed node's
+//! clock. This module decides which members to poll and stores their responses. It reads no clock and
+//! performs no I/O.
 
 use crate::format::span;
 use crate::live::model::around::ASKED_MAX;
@@ -7,57 +8,61 @@ use rumormill_api::ArrivalView;
 use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
 
-/// How long members are asked, in milliseconds. A guess: what has not arrived then needs another explanation.
+/// Time for which members are polled after a write, in milliseconds. A longer delay indicates a fault rather
+/// than slow propagation.
 const ASKED_FOR_MS: u64 = 60_000;
 
-/// When members are first asked after the write, in milliseconds: soon enough to look live, late enough that a quick
-/// cluster has to be asked only once.
+/// Delay between a write and the first poll of the members, in milliseconds. It is short enough to appear
+/// live, and long enough that a fast cluster needs only one poll.
 const FIRST_MS: u64 = 250;
 
-/// When a member had the write.
+/// The result of polling one member for the arrival of a write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Arrival {
-    /// It was not asked yet.
+    /// The member has not responded to a poll yet.
     Waiting,
-    /// It said that it has not got it.
+    /// The member reported that it has not received the write.
     Lacking,
     At {
-        /// Microseconds after the write.
+        /// Time from the write until its arrival, in microseconds.
         after_us: u64,
-        /// By how much that may be wrong.
+        /// Error bound of `after_us`, in microseconds.
         within_us: u64,
         from: NodeId,
     },
-    /// Nobody can say, and why.
+    /// The arrival time cannot be determined, for the given reason.
     Unknown(String),
 }
 
-/// A write and its way to the members.
+/// The propagation of one write to the members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Measure {
-    /// Tells this write from the ones before.
+    /// The write's request ID, which distinguishes it from earlier writes.
     pub number: u64,
-    /// What was written.
+    /// The key that was written.
     pub key: String,
-    /// The observed node, where it was written.
+    /// The node that accepted the write, which was the observed node at the time.
     pub origin: NodeId,
-    /// The other members that are asked.
+    /// The result for each polled member, excluding `origin`.
     pub members: Map<NodeId, Arrival>,
-    /// Changes of the key that may be other writes: their senders are not known to have had this one.
+    /// Reported changes of the key that may be other writes, because their senders are not yet known to have
+    /// had this write.
     unproven: Map<NodeId, Arrival>,
-    /// Active members that are not asked: they have no address, or are too many.
+    /// Number of active members that are not polled, because they have no address or exceed the limit.
     pub left_out: usize,
-    /// The observed node's clock, not later than the write.
+    /// A lower bound on the time of the write, in microseconds on the origin's clock.
     not_before_us: u64,
-    /// The observed node's clock as it wrote; none until it told.
+    /// Time of the write in microseconds on the origin's clock, or `None` until the origin has reported it.
     pub wrote_us: Option<u64>,
     begun_ms: u64,
-    /// Since when another node is observed, or another run of the same: nobody is asked any more.
+    /// Time at which a failover or a restart of the observed node stopped the polling, in milliseconds on the
+    /// browser's clock.
     pub ended_ms: Option<u64>,
 }
 
 impl Measure {
-    /// A write that the observed node has just answered. `not_before_us` is its clock when it was asked.
+    /// Creates the measurement for a write. `not_before_us` is the time on the origin's clock at which the
+    /// write was requested.
     pub fn new(number: u64, key: String, origin: NodeId, not_before_us: u64, now_ms: u64) -> Self {
         Self {
             number,
@@ -73,7 +78,7 @@ impl Measure {
         }
     }
 
-    /// With the members that are to be asked, and how many there are beside them.
+    /// Sets the members to poll, and the number of active members that are not polled.
     #[must_use]
     pub fn among(mut self, members: impl Iterator<Item = NodeId>, left_out: usize) -> Self {
         self.members =
@@ -82,7 +87,8 @@ impl Measure {
         self
     }
 
-    /// Who is to be asked now, the observed node before all others: only it knows when the write was.
+    /// Returns the members to poll now. The origin is polled before all others, because only it knows the
+    /// time of the write.
     pub fn due(&self, now_ms: u64) -> Vec<NodeId> {
         let age_ms = now_ms.saturating_sub(self.begun_ms);
         if self.ended_ms.is_some() || age_ms > ASKED_FOR_MS {
@@ -99,12 +105,12 @@ impl Measure {
         self.members.iter().filter_map(waits).collect()
     }
 
-    /// The moment on the observed node's clock after which a change of the key is this write.
+    /// Returns the time on the origin's clock from which a change of the key can be this write.
     pub fn after_us(&self) -> u64 {
         self.wrote_us.unwrap_or(self.not_before_us)
     }
 
-    /// Takes in what a member told.
+    /// Records a member's response to a poll, or the error if the poll failed.
     pub fn take(&mut self, member: &NodeId, told: Result<ArrivalView, String>) {
         if *member == self.origin {
             self.wrote_us = self.wrote_us.or(told.ok().and_then(|told| told.at_us));
@@ -137,7 +143,8 @@ impl Measure {
         self.unproven.remove(&id).map(|arrival| (id, arrival))
     }
 
-    /// Had a member the write so long after it? Where members are too many to ask, that is assumed of the rest.
+    /// Returns `true` if member `id` had the write within `by_us` microseconds. If the cluster is too large
+    /// to poll every member, the unpolled members are assumed to have had it.
     fn had_it(&self, id: &NodeId, by_us: u64) -> bool {
         match self.members.get(id) {
             Some(Arrival::At { after_us, within_us, .. }) => after_us.saturating_sub(*within_us) <= by_us,
@@ -146,12 +153,13 @@ impl Measure {
         }
     }
 
-    /// How long ago the write was asked for, in milliseconds; no longer than members are asked.
+    /// Returns the time since the write was requested, in milliseconds. It stops increasing at the polling
+    /// time limit, or when `ended_ms` is set.
     pub fn age_ms(&self, now_ms: u64) -> u64 {
         self.ended_ms.unwrap_or(now_ms).saturating_sub(self.begun_ms).min(ASKED_FOR_MS)
     }
 
-    /// Those that have it, the observed node first, then in the order in which it came to them.
+    /// Returns the members that have the write: the origin first, then the others in order of arrival.
     pub fn holders(&self) -> Vec<&NodeId> {
         let had = self.members.iter().filter_map(|(id, arrival)| match arrival {
             Arrival::At { after_us, .. } => Some((*after_us, id)),
@@ -162,19 +170,20 @@ impl Measure {
         std::iter::once(&self.origin).chain(had.into_iter().map(|(_, id)| id)).collect()
     }
 
-    /// How many have it, the observed node included, and how many are asked.
+    /// Returns the number of members that have the write and the number that are polled. Both include
+    /// the origin.
     pub fn informed(&self) -> (usize, usize) {
         (self.after().len() + 1, self.members.len() + 1)
     }
 
-    /// Is nothing more to come?
+    /// Returns `true` if all polled members have the write, or polling has stopped.
     pub fn is_over(&self, now_ms: u64) -> bool {
         self.ended_ms.is_some()
             || self.after().len() == self.members.len()
             || now_ms.saturating_sub(self.begun_ms) > ASKED_FOR_MS
     }
 
-    /// Microseconds from the write until each had it, in order; the observed node itself is left out.
+    /// Returns the write's arrival delays in microseconds, in ascending order. The origin is excluded.
     pub fn after(&self) -> Vec<u64> {
         let mut after: Vec<u64> = self
             .members
@@ -188,7 +197,8 @@ impl Measure {
         after
     }
 
-    /// The part of the asked members that had it from each moment on, beginning with the write.
+    /// Returns the propagation curve: pairs of a delay in microseconds and the fraction of polled members
+    /// that had the write by then.
     pub fn curve(&self) -> Vec<(u64, f32)> {
         let of = (self.members.len() + 1) as f32;
         let steps = self.after().into_iter().enumerate();
@@ -197,7 +207,7 @@ impl Measure {
             .collect()
     }
 
-    /// By how much any of the times may be wrong at most.
+    /// Returns the largest error bound of the arrival times, in microseconds.
     pub fn within_us(&self) -> u64 {
         let within = |arrival: &Arrival| match arrival {
             Arrival::At { within_us, .. } => *within_us,
@@ -207,7 +217,8 @@ impl Measure {
     }
 }
 
-/// How long after a write something was, as far as two clocks can tell: of less than they may differ by only that is known.
+/// Formats the delay between a write and its arrival. If the delay does not exceed the clock error bound
+/// `within_us`, only an upper limit is given.
 pub fn after(after_us: u64, within_us: u64) -> String {
     if after_us > within_us {
         return format!("after {}", span(after_us));

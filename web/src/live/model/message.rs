@@ -1,74 +1,76 @@
-//! A message, as far as its two ends tell of it: one end is a line of the events, the other is asked what it remembers.
-//! It compares and words; it asks nobody.
+//! Describes one gossip message from the records of its two ends. One record comes from the event feed, and
+//! the other is looked up in the peer's trace. This module matches and describes the records; it sends
+//! no queries.
 
 use crate::format::{bytes, counted, span};
 use rumormill_api::PastView;
 use rumormill_core::{Cause, Event, MessageKind, NodeId, TraceEvent, TraceRecord};
 
-/// Messages that are noted this long before and after a moment say that they were noted then too, in microseconds: a node
-/// that notes them sends some each round.
+/// A node is assumed to have been recording messages at a given time if it recorded some within this many
+/// microseconds both before and after. Every node sends messages in each round.
 const NOTED_WITHIN_US: u64 = 5_000_000;
 
-/// One end of a message.
+/// The sender's or the receiver's record of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// Who tells of it.
+    /// The node that made this record.
     pub node: NodeId,
-    /// When it was sent or came in there, on that node's clock unless it is said otherwise.
+    /// Time at which `node` sent or received the message, in microseconds. It is on that node's clock unless
+    /// documented otherwise.
     pub at_us: u64,
-    /// Who is at the other end; none for a greeting to an address.
+    /// The peer at the other end, or `None` for a handshake sent to an address whose node is not known yet.
     pub other: Option<NodeId>,
-    /// The sender's number for it; 0 for greetings.
+    /// The sequence number that the sender assigned to the message, or 0 for a handshake.
     pub number: u64,
     pub kind: MessageKind,
     pub bytes: u32,
-    /// Which end this is, and what only that one knows.
+    /// Whether this is the sender's or the receiver's record, with the details that only that side knows.
     pub end: End,
 }
 
-/// See [`Message`].
+/// The part of a [`Message`] that differs between the sender and the receiver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
     Sent {
-        /// How many writes it carries.
+        /// Number of writes in the message.
         writes: u32,
         cause: Cause,
     },
     Received {
-        /// Did it bring anything new?
+        /// Whether the message contained anything that was new to the receiver.
         news: bool,
     },
 }
 
-/// What the node at the other end tells.
+/// The result of looking up a message in the trace of the peer at its other end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Told {
-    /// Its end.
+    /// The peer has a matching record.
     Met {
-        /// Its end, at the time of the observed node's clock.
+        /// The peer's record, with its timestamp converted to the observed node's clock.
         message: Message,
-        /// By how much that time may be wrong, in microseconds.
+        /// Error bound of the converted timestamp, in microseconds.
         within_us: u64,
     },
-    /// It noted messages then, and not this one.
+    /// The peer was recording messages at the time and did not record this one.
     Missing,
-    /// It did not note messages then, or has forgotten them.
+    /// The peer was not recording messages at the time, or has discarded those records.
     Unnoted,
-    /// It remembers nothing of that time any more.
+    /// The peer's trace no longer reaches back to the time of the message.
     Forgotten,
 }
 
-/// A message that is looked at.
+/// A message that the user has opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Looked {
-    /// The end that is known.
+    /// The record that the user selected.
     pub message: Message,
-    /// What the other end told, or why it did not; none while it is asked.
+    /// The result of the lookup in the peer's trace, or `None` while the query is pending.
     pub told: Option<Result<Told, String>>,
 }
 
 impl Message {
-    /// The message that a record tells of, if it does.
+    /// Converts a trace record, or returns `None` if it is not a sent or received message.
     pub fn of(record: &TraceRecord) -> Option<Self> {
         let (node, at_us) = (record.node.clone()?, record.at.as_micros());
         match &record.event {
@@ -84,7 +86,7 @@ impl Message {
         }
     }
 
-    /// Who sent it, and to whom, as far as this end knows.
+    /// Returns the sender and the receiver, if this record names them.
     pub fn ends(&self) -> [Option<&NodeId>; 2] {
         match self.end {
             End::Sent { .. } => [Some(&self.node), self.other.as_ref()],
@@ -92,7 +94,8 @@ impl Message {
         }
     }
 
-    /// Are both ends of one message? Of greetings, which have no number, it is only known that they may be.
+    /// Returns `true` if the two records are opposite ends of one message. Handshakes have no number, so for
+    /// them a match is only a candidate.
     fn is_met_by(&self, other: &Self) -> bool {
         let is_sent = |message: &Self| matches!(message.end, End::Sent { .. });
         let is_to = |one: &Self, other: &Self| one.other.as_ref().is_none_or(|node| *node == other.node);
@@ -102,8 +105,8 @@ impl Message {
             && is_to(other, self)
     }
 
-    /// What the other end's memory says of it. A node that was started again counts its messages anew, so the nearest in
-    /// time is the one.
+    /// Looks up this message in the peer's trace. A restarted node reuses message numbers, so the match that
+    /// is nearest in time is used.
     pub fn told(&self, past: &PastView) -> Told {
         let here_us = |record: &TraceRecord| past.here_us(record.at.as_micros());
         if past.records.first().is_none_or(|first| here_us(first) > self.at_us.saturating_add(past.within_us))
@@ -130,7 +133,7 @@ impl Message {
 }
 
 impl Looked {
-    /// Why it was sent, what it carries and what became of it.
+    /// Returns labelled details: why the message was sent, its contents and size, and whether it arrived.
     pub fn facts(&self) -> Vec<(&'static str, String)> {
         let sent = match (&self.message.end, &self.told) {
             (End::Sent { writes, cause }, _) => Ok((*writes, *cause)),
@@ -181,7 +184,7 @@ impl Looked {
         }
     }
 
-    /// Why the other end is not known.
+    /// Explains why the record of the message's other end is unavailable.
     fn untold(&self) -> String {
         let Some(other) = &self.message.other else {
             return "not known: it greets an address, and who answers there is not known yet".to_owned();
@@ -250,7 +253,8 @@ mod tests {
     #[test]
     fn the_other_end_is_found_on_one_clock() {
         let line = sent("a", Some("b"), 7, 10_000);
-        // The other's clock is a second ahead; a node of an earlier life had a message of that number too.
+        // The clock of b is one second ahead. The first record has the same message number, from an earlier
+        // generation of a.
         let records = vec![
             received("b", "a", 7, 1_000),
             received("b", "c", 7, 1_011_000),

@@ -1,4 +1,5 @@
-//! What the page knows of a live cluster, and what follows from it. Pure: what nodes said and the moment are handed in.
+//! The dashboard's model of a live cluster, and the data derived from it. These modules perform no I/O:
+//! callers pass in the node's messages and the current time.
 
 pub mod around;
 pub mod at_risk;

@@ -1,24 +1,26 @@
-//! What per second the observed node sends and receives, from counts that only ever grow. One figure for each second
-//! of the node's clock; a second that nobody watched has no figure, and none is made up.
+//! Computes the observed node's traffic rates from its cumulative counters. There is one sample per second of
+//! the node's clock. Seconds that were not observed are gaps, and are not interpolated.
 
 use rumormill_api::Totals;
 use std::collections::VecDeque;
 
-/// How many seconds are kept: five minutes.
+/// Number of one-second samples that are kept (five minutes).
 pub const SECONDS_MAX: usize = 300;
 
 const SECOND_US: u64 = 1_000_000;
 
-/// Two counts further apart than this leave a gap: a node speaks once a second, so something was missed between them.
+/// Counter readings that are more than this many microseconds apart leave a gap. A node sends at least one
+/// update per second, so updates were missed between them.
 const APART_MOST_US: u64 = 3 * SECOND_US;
 
-/// A clock that is set back further than this begins a new series: its figures have no place in the old one.
+/// If the node's clock jumps back by more than this many seconds, the series restarts, because new samples
+/// would overlap old ones.
 const CLOCK_BACK_MOST_S: u64 = 2;
 
-/// The least of a second that must have been watched for its rate to be shown.
+/// Minimum part of a second that must have been observed for its rates to be shown, in microseconds.
 const WATCHED_LEAST_US: u64 = SECOND_US / 4;
 
-/// Rates within one second.
+/// The traffic rates during one second.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Rates {
     /// Messages sent per second.
@@ -29,30 +31,31 @@ pub struct Rates {
     pub sent_bytes: f64,
     /// Bytes received per second.
     pub received_bytes: f64,
-    /// Sends put off by the limiter, per second.
+    /// Sends deferred by the rate limiter, per second.
     pub throttled: f64,
-    /// Limiter tokens left at the second's end; none if there is no limit.
+    /// Rate-limiter tokens left at the end of the second, or `None` if there is no rate limit.
     pub tokens: Option<f64>,
 }
 
-/// One second of the node's clock: sums, and how much of the second they cover.
+/// The bucket for one second of the node's clock: the counter increases, and how much of the second
+/// they cover.
 #[derive(Debug, Clone, Copy, Default)]
 struct Second {
     watched_us: u64,
     sums: Rates,
 }
 
-/// The last [`SECONDS_MAX`] seconds.
+/// The traffic rates of the last [`SECONDS_MAX`] seconds.
 #[derive(Debug, Clone, Default)]
 pub struct RateSeries {
     last: Option<(u64, Totals)>,
-    /// The second that the newest bucket counts, since the epoch.
+    /// Time of the newest bucket, in seconds since the Unix epoch.
     newest: u64,
     seconds: VecDeque<Second>,
 }
 
 impl RateSeries {
-    /// Takes in the counts as they stood at `at_us` on the node's clock.
+    /// Adds a reading of the node's counters, taken at `at_us` on the node's clock.
     pub fn count(&mut self, totals: &Totals, at_us: u64) {
         if at_us / SECOND_US + CLOCK_BACK_MOST_S < self.newest {
             *self = Self::default();
@@ -77,22 +80,24 @@ impl RateSeries {
         self.spread(&whole, from_us, at_us);
     }
 
-    /// The connection was lost: what the node did meanwhile is not known.
+    /// Records a lost connection, so that the time until the next reading becomes a gap.
     pub fn interrupt(&mut self) {
         self.last = None;
     }
 
-    /// The seconds up to the newest, oldest first, none where nobody watched. At most [`SECONDS_MAX`].
+    /// Returns the rates of up to [`SECONDS_MAX`] seconds, oldest first. A second that was not observed
+    /// yields `None`.
     pub fn seconds(&self) -> impl ExactSizeIterator<Item = Option<Rates>> + '_ {
         self.seconds.iter().map(|second| second.rates())
     }
 
-    /// The second that the last of [`RateSeries::seconds`] counts, since the Unix epoch.
+    /// Returns the time of the last item of [`RateSeries::seconds`], in seconds since the Unix epoch.
     pub fn newest(&self) -> u64 {
         self.newest
     }
 
-    /// The newest second that has passed whole, or nearly.
+    /// Returns the rates of the newest second if at least half of it has been observed. Otherwise prefers the
+    /// second before it.
     pub fn current(&self) -> Option<Rates> {
         let mut newest_first = self.seconds.iter().rev();
         let running = newest_first.next()?;
@@ -102,7 +107,7 @@ impl RateSeries {
         newest_first.next().and_then(Second::rates).or_else(|| running.rates())
     }
 
-    /// Adds buckets up to `second`.
+    /// Appends empty buckets up to and including `second`.
     fn advance(&mut self, second: u64) {
         if self.seconds.is_empty() {
             self.newest = second;
@@ -122,7 +127,8 @@ impl RateSeries {
         self.newest = second;
     }
 
-    /// Shares what was counted between two looks among the seconds that they span, by time.
+    /// Distributes the counter increases between two readings over the seconds that they span, in proportion
+    /// to time.
     fn spread(&mut self, whole: &Rates, from_us: u64, to_us: u64) {
         let span_us = to_us - from_us;
         for second in from_us / SECOND_US..=to_us / SECOND_US {

@@ -1,6 +1,8 @@
-//! What nodes remember of the time before the page was opened: incidents, minutes, and the last events. The observed node
-//! knows nothing of the time before its start, or of its own troubles; the two other members that have run longest fill that in.
-//! Pure.
+//! Data that nodes recorded, including before the dashboard was opened: incidents, per-minute member counts
+//! and recent events.
+//!
+//! The observed node has no record of the time before it started, or of its own outages. The two other
+//! members with the longest uptime fill these gaps.
 
 use crate::live::model::feed::Line;
 use crate::live::model::incidents::{self, APART_US};
@@ -9,43 +11,44 @@ use rumormill_api::{IncidentView, MinuteView};
 use rumormill_core::{NodeId, sort::sort};
 use std::rc::Rc;
 
-/// How many troubles are kept that nobody tells any longer. A guess: more than anybody reads.
+/// Maximum number of closed incident groups that are kept after nodes stop reporting them.
 const KEPT_MAX: usize = 512;
 
-/// Who is asked.
+/// The role of a node that is queried for its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
-    /// The observed node.
+    /// The node to which the dashboard is connected.
     Observed,
-    /// The other member that has run longest.
+    /// The member with the longest uptime, other than the observed node.
     Oldest,
-    /// The next one: it knows the troubles of that one.
+    /// The other member with the second-longest uptime. It has recorded the outages of `Oldest`.
     SecondOldest,
 }
 
-/// The incidents that one node remembers.
+/// The incidents that one node has recorded.
 #[derive(Debug, PartialEq, Eq)]
 struct Testimony {
     witness: NodeId,
     incidents: Vec<IncidentView>,
 }
 
-/// The answers, by [`Source`].
+/// The records fetched from nodes. The arrays are indexed by [`Source`].
 #[derive(Debug, Clone, Default)]
 pub struct Remembered {
-    /// None from a node that has not told, or is too old to.
+    /// Each source's incidents, or `None` if it has not responded or is too old to record incidents.
     testimonies: [Option<Rc<Testimony>>; 3],
-    /// What they come to: the troubles that last, then the others, the newest first. What was over stays, also when
-    /// its witness restarts or is asked no more.
+    /// The deduplicated and grouped incidents: ongoing ones first, then newest first. A closed incident is
+    /// kept even if the node that recorded it restarts or is no longer queried.
     pub troubles: Rc<Vec<Trouble>>,
-    /// Minutes, oldest first, and whose they are.
+    /// For each source, the node's name and its per-minute member counts, oldest first.
     pub minutes: [Option<(NodeId, Rc<Vec<MinuteView>>)>; 2],
-    /// What happened at the observed node before what the feed holds, oldest first; none before it told.
+    /// The observed node's recorded events, oldest first, which extend the event feed into the past. `None`
+    /// before the first response.
     pub events: Option<Rc<Vec<Rc<Line>>>>,
 }
 
 impl Remembered {
-    /// Takes in the incidents that a node remembers.
+    /// Stores the incidents that `witness` has recorded, and recomputes the incident groups.
     pub fn note_incidents(&mut self, source: Source, witness: NodeId, incidents: Vec<IncidentView>) {
         let testimony = Some(Rc::new(Testimony { witness, incidents }));
         if self.testimonies[source as usize] == testimony {
@@ -60,13 +63,14 @@ impl Remembered {
         self.troubles = Rc::new(troubles::grouped(incidents::distinct(all, &observed.incidents)));
     }
 
-    /// What of it holds through another node: the troubles that are over.
+    /// Returns the data that remains valid after a switch to another node: the closed incidents.
     pub fn handed_over(&self) -> Self {
         let over = self.troubles.iter().filter(|it| !incidents::lasts(it.first()));
         Self { troubles: Rc::new(over.cloned().collect()), ..Self::default() }
     }
 
-    /// Who told of incidents, by name; none before the observed node has.
+    /// Returns the sorted names of the nodes whose incident records are used, or `None` until the observed
+    /// node has responded.
     pub fn witnesses(&self) -> Option<Vec<&str>> {
         self.testimonies[0].as_ref()?;
         let asked = self.testimonies.iter().flatten().map(|it| &it.witness);
@@ -77,7 +81,7 @@ impl Remembered {
         Some(names)
     }
 
-    /// The incident of a member that has not ended, and who saw it.
+    /// Returns the ongoing incident of member `id`, and the node that recorded it.
     pub fn of_member(&self, id: &NodeId) -> Option<(&IncidentView, &NodeId)> {
         self.troubles.iter().find_map(|trouble| {
             let incident = trouble.incidents.iter().find(|it| incidents::is_absence_of(it, id))?;
@@ -85,7 +89,8 @@ impl Remembered {
         })
     }
 
-    /// The minutes of the observed node, and before them those of the other one.
+    /// Returns the per-minute member counts, oldest first. Minutes from before the observed node's first
+    /// record come from the member with the longest uptime.
     pub fn minutes(&self) -> impl Iterator<Item = (&NodeId, &MinuteView)> + Clone {
         let of = |source: usize| {
             self.minutes[source].iter().flat_map(|(node, all)| all.iter().map(move |it| (node, it)))

@@ -1,6 +1,6 @@
-//! What the members remember, put together as one recording: Replay plays it in its views, back and forth. Each
-//! member's times are moved to the observed node's clock, and what held before the first thing that it remembers is
-//! told at the start. Pure.
+//! Combines the members' traces into one recording for Replay. Timestamps are converted to the observed
+//! node's clock, and synthetic records at the start of each trace describe the member's initial state. This
+//! module performs no I/O.
 
 use crate::format::counted;
 use crate::replay::file::lines;
@@ -10,10 +10,10 @@ use rumormill_core::ordered::{Map, Set};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Instant, NodeId, TraceEvent, TraceRecord};
 
-/// How long members are waited for, in milliseconds: longer than the node waits for them.
+/// Time to wait for the members' traces, in milliseconds. It exceeds the node's own query timeout.
 const PATIENCE_MS: u64 = 4_500;
 
-/// The pasts of some members while they are gathered.
+/// Collects the members' traces as their responses arrive.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Gathering {
     told: Map<NodeId, Option<Result<PastView, String>>>,
@@ -21,30 +21,31 @@ pub struct Gathering {
 }
 
 impl Gathering {
-    /// These were asked at this time of the page's clock.
+    /// Starts waiting for `members`, which were queried at `now_ms` on the browser's clock.
     pub fn new(members: impl IntoIterator<Item = NodeId>, now_ms: u64) -> Self {
         Self { told: members.into_iter().map(|member| (member, None)).collect(), since_ms: now_ms }
     }
 
-    /// A member has told.
+    /// Records a member's trace, or the error if the query failed.
     pub fn take(&mut self, member: NodeId, past: Result<PastView, String>) {
         self.told.insert(member, Some(past));
     }
 
-    /// The page saw nothing of so long, in milliseconds: what was told meanwhile may wait to be read.
+    /// Extends the deadline after the tab was suspended for `for_ms` milliseconds, because responses may
+    /// still be waiting to be read.
     pub fn on_missed(&mut self, for_ms: u64) {
         self.since_ms += for_ms;
     }
 
-    /// Have all told, or is it time to go without those that have not?
+    /// Returns `true` if all members have responded or the deadline has passed.
     pub fn is_done(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.told.values().all(Option::is_some)
     }
 
-    /// The recording as a trace file's lines, of a cluster seen through this node.
+    /// Returns the recording in the trace file format. `through` is the observed node.
     ///
     /// # Errors
-    /// In words, when nobody remembers anything.
+    /// Returns a message for the user if no member returned any records.
     pub fn recording(&self, cluster: &str, through: &NodeId) -> Result<String, String> {
         let told =
             self.told.iter().filter_map(|(member, past)| Some((member, past.as_ref()?.as_ref().ok()?)));
@@ -74,20 +75,21 @@ impl Gathering {
     }
 }
 
-/// When that was on the observed node's clock.
+/// Returns the record's timestamp on the observed node's clock.
 fn here(past: &PastView, record: &TraceRecord) -> Instant {
     Instant::from_micros(past.here_us(record.at.as_micros()))
 }
 
-/// What held at a member before the first thing that it remembers: whom it believed to be what, and its links. Of what
-/// changed later the change itself tells what was before; the rest is as it is now.
+/// Synthesises records for the member list and links that `member` had at the start of its trace. If an item
+/// changed during the trace, its first change reveals the initial state. Otherwise the current state is used.
 fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     let Some(first) = past.records.first() else { return Vec::new() };
-    // Who remembers its start remembers all.
+    // A trace that includes the node's start is already complete.
     if past.records.iter().any(|record| matches!(record.event, TraceEvent::Started { .. })) {
         return Vec::new();
     }
-    // How many links with each peer the records leave open.
+    // `believed` contains the members whose status changes in the trace. `links` counts the links to each
+    // peer that the trace leaves open.
     let (mut believed, mut links) = (Set::new(), Map::<&NodeId, u32>::new());
     let mut events = Vec::new();
     for record in &past.records {
@@ -97,7 +99,7 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
                 events.extend(was.map(|status| Event::Member { id, incarnation, status, was: None }));
             }
             TraceEvent::Node(Event::LinkUp { peer, .. }) => *links.or_default(peer) += 1,
-            // One that nobody closed may never have been there.
+            // A link that went down without a close code may never have been established.
             TraceEvent::Node(Event::LinkDown { peer: Some(peer), code, .. }) => {
                 let was_up = !links.contains_key(&peer) && code.is_some();
                 let open = links.or_default(peer);

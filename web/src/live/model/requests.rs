@@ -1,19 +1,20 @@
-//! What the user asked the node to write, and what came of it. Nothing is shown as written before the node says so.
+//! Tracks the user's write requests and their outcomes. A write is not shown as successful until the node
+//! acknowledges it.
 
 use crate::live::model::values::parts;
 use rumormill_api::exact::{Command, EntryView, Reply, Request};
 use std::collections::VecDeque;
 
-/// How many requests are remembered, the newest.
+/// Maximum number of requests that are kept. The oldest are evicted first.
 pub const REQUESTS_MAX: usize = 20;
 
-/// A request and its fate.
+/// A write request and its outcome.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Asked {
-    /// Its number on the socket.
+    /// The request ID, which the node's response repeats.
     pub id: u64,
     pub ask: Command,
-    /// When, on the page's clock.
+    /// Time of the request, in milliseconds on the browser's clock.
     pub at_ms: u64,
     pub fate: Fate,
 }
@@ -27,25 +28,25 @@ impl Asked {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Fate {
     Pending,
-    /// Written; the entry as the node then read it, and how long the answer took.
+    /// The write succeeded. `entry` is the resulting entry on the node.
     Done {
         entry: EntryView,
-        /// From the request to its answer.
+        /// Time from the request to its response, in milliseconds.
         took_ms: u64,
     },
-    /// Nothing can be read there now.
+    /// The request succeeded, and the key now has no value.
     Gone {
         changed: bool,
-        /// From the request to its answer.
+        /// Time from the request to its response, in milliseconds.
         took_ms: u64,
     },
-    /// Not written, and why.
+    /// The write was rejected or had no effect, for the given reason.
     Refused(String),
-    /// The connection broke before the answer: it may or may not have been written.
+    /// The connection was lost before the response arrived, so the write may or may not have been applied.
     Unknown,
 }
 
-/// The newest requests, newest first.
+/// The most recent write requests, newest first.
 #[derive(Debug, Clone, Default)]
 pub struct Requests {
     asked: VecDeque<Asked>,
@@ -53,7 +54,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Notes a request and gives it its number.
+    /// Records a pending request, assigns its ID, and returns the request to send.
     pub fn ask(&mut self, ask: Command, now_ms: u64) -> Request {
         self.next_id += 1;
         let id = self.next_id;
@@ -62,7 +63,7 @@ impl Requests {
         Request { id, command: ask }
     }
 
-    /// Takes in an answer; one that nobody waits for changes nothing.
+    /// Applies a response. It is ignored unless a request with this ID is pending.
     pub fn answer(&mut self, id: u64, outcome: Reply, now_ms: u64) {
         let waiting = self.asked.iter_mut().find(|asked| asked.id == id && asked.fate == Fate::Pending);
         if let Some(asked) = waiting {
@@ -79,19 +80,19 @@ impl Requests {
         }
     }
 
-    /// The connection was lost: no answer will come.
+    /// Marks the outcome of every pending request as unknown, because the connection was lost.
     pub fn interrupt(&mut self) {
         for asked in self.asked.iter_mut().filter(|asked| asked.fate == Fate::Pending) {
             asked.fate = Fate::Unknown;
         }
     }
 
-    /// Drops the receipts of what was done.
+    /// Removes the requests that succeeded.
     pub fn forget_done(&mut self) {
         self.asked.retain(|asked| !asked.is_done());
     }
 
-    /// The remembered requests, newest first.
+    /// Returns the retained requests, newest first.
     pub fn iter(&self) -> impl Iterator<Item = &Asked> {
         self.asked.iter()
     }

@@ -1,31 +1,31 @@
-//! What single keys do in Live. Pure: from a key press to an intent.
+//! Maps key presses to Live's keyboard shortcuts.
 
 use crate::browser::page::Key;
 use crate::lab::model::view_kind::ViewKind;
 use crate::live::model::history::Step;
 use crate::live::model::time::Turn;
 
-/// The `id` of the field that the search key leads to.
+/// The HTML `id` of the field that the search shortcut focuses.
 pub const SEARCH_ID: &str = "live-event-words";
 
-/// The `id` of the field that the writing key leads to.
+/// The HTML `id` of the field that the write shortcut focuses.
 pub const WRITE_ID: &str = "live-write-key";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Intent {
     Help,
-    /// The focus in the search field of the events.
+    /// Focuses the search field of the event list.
     Search,
-    /// The focus in the form that writes.
+    /// Focuses the write form.
     Write,
     Show(ViewKind),
-    /// Another moment.
+    /// Moves along the timeline.
     Turn(Turn),
-    /// What is open closed, or the selection taken back.
+    /// Closes the open message, or clears the selection.
     Close,
 }
 
-/// Keys and what they do, for the help.
+/// The shortcuts and their descriptions, for the help dialog.
 pub const HELP: [(&str, &str); 11] = [
     ("1 … 7", "The views, in the order of their list; 9 the zones"),
     ("Space", "Pause, or go back to live"),
@@ -40,7 +40,8 @@ pub const HELP: [(&str, &str); 11] = [
     ("?", "This help"),
 ];
 
-/// What a key press asks for, if anything. Fields and dialogs keep their keys, and the browser those with modifiers.
+/// Returns the action for a key press, if any. Presses in a field or dialog, and presses with a modifier, are
+/// ignored. `is_on` is whether single-key shortcuts are enabled.
 pub fn intent(key: &Key, is_on: bool) -> Option<Intent> {
     if key.with_modifier || key.in_field || key.in_dialog {
         return None;
@@ -48,7 +49,7 @@ pub fn intent(key: &Key, is_on: bool) -> Option<Intent> {
     if !is_on && key.is_sign() && key.name != "?" {
         return None;
     }
-    // A key that is held down steps on and on, and does nothing else.
+    // Only the step shortcuts repeat while their key is held down.
     let step = match key.name.as_str() {
         "." => Some(Step::Event),
         "," => Some(Step::BackEvent),

@@ -1,5 +1,5 @@
-//! What the page knows of a cluster through one node: a pure reducer over what the node says. It reads no clock, and
-//! never makes anything up: what is not known stays unknown, what is old keeps its age.
+//! The dashboard's view of a cluster through one node, as a pure reducer over that node's messages. It reads
+//! no clock. Unknown data stays unknown, and stale data keeps its age.
 
 use crate::live::model::around::{Around, IDS_FROM};
 use crate::live::model::feed::Feed;
@@ -11,115 +11,121 @@ use rumormill_core::ordered::Map;
 use rumormill_core::{Kind, NodeId, Status};
 use std::{collections::BTreeMap, rc::Rc};
 
-/// The most records taken from one [`ServerMessage::Trace`] for the moving picture; the rest is only listed.
+/// Maximum number of messages to animate from one [`ServerMessage::Trace`]. The rest appear only in the
+/// event list.
 const FLASHES_MAX: usize = 400;
 
-/// A member, and when the observed node last said anything about it.
+/// A member, and the time of its latest update from the observed node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SeenMember {
-    /// As the observed node sees it.
+    /// The member as the observed node sees it.
     pub view: MemberView,
-    /// On the observed node's clock.
+    /// Time of the member's latest update, in microseconds on the observed node's clock.
     pub told_us: u64,
 }
 
-/// An entry, and when it was last told.
+/// A store entry, and the time at which the dashboard saw it change.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SeenEntry {
-    /// As the observed node reads it.
+    /// The entry as the observed node reads it.
     pub view: EntryView,
-    /// On the page's clock, in milliseconds; none for what was there at the start.
+    /// Time of the entry's latest change, in milliseconds on the browser's clock. `None` for an entry from
+    /// the initial snapshot.
     pub changed_ms: Option<u64>,
 }
 
 pub type Entries = BTreeMap<(String, Kind), Rc<SeenEntry>>;
 
-/// Counts the changes of each part, so that what is drawn from it is drawn anew only when it changed.
+/// A change counter for each part of a `View`, so that a component re-renders only when its data has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Revisions {
-    /// Of the node's own figures and the rates.
+    /// Counts changes to the observed node's status and traffic rates.
     pub node: u64,
     pub members: u64,
     pub entries: u64,
     pub feed: u64,
     pub requests: u64,
-    /// Of what other members say.
+    /// Counts changes to the results of queries to other members.
     pub around: u64,
 }
 
-/// Everything that is known of the cluster.
+/// Everything that the dashboard knows about the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct View {
-    /// The observed node; none before it spoke.
+    /// The observed node's status, or `None` before the first snapshot.
     pub status: Option<Rc<StatusView>>,
-    /// All members that the observed node knows. What does not change is shared with what is kept of earlier.
+    /// All members that the observed node knows. Unchanged data is shared with history snapshots.
     pub members: Rc<Map<NodeId, Rc<SeenMember>>>,
-    /// All its entries, by key; two nodes may have given one key two kinds at once.
+    /// The observed node's entries, by key and kind. Concurrent writes on two nodes can give one key
+    /// two kinds.
     pub entries: Rc<Entries>,
-    /// The key that was written last, by whomever.
+    /// The key that was most recently written by any client.
     pub latest: Option<String>,
-    /// When that was, on the observed node's clock.
+    /// Time of the write to `latest`, in microseconds on the observed node's clock.
     latest_us: Option<u64>,
-    /// Its traffic.
+    /// The observed node's traffic rates.
     pub rates: RateSeries,
-    /// What happened at it.
+    /// The observed node's events, and those fetched from other members.
     pub feed: Feed,
-    /// What was asked of it.
+    /// The user's write requests and their outcomes.
     pub requests: Requests,
-    /// What other members say.
+    /// The results of queries to other members.
     pub around: Around,
     pub revisions: Revisions,
-    /// Does the node let this page only read? To any other it gives a badge.
+    /// Whether the dashboard has read-only access. The node signals this by omitting the badge (the browser
+    /// client credential) from its snapshot.
     pub is_read_only: bool,
-    /// The observed node's clock when its store was first told to be as it is now.
+    /// Time of the first update that reported the store's current state, in microseconds on the observed
+    /// node's clock.
     pub moved_us: u64,
-    /// The page's clock then.
+    /// The same moment as `moved_us`, in milliseconds on the browser's clock.
     pub moved_ms: u64,
-    /// The observed node's clock when it last told of itself.
+    /// Time of the latest snapshot or update, in microseconds on the observed node's clock.
     at_us: u64,
-    /// The page's clock then.
+    /// The same moment as `at_us`, in milliseconds on the browser's clock.
     told_ms: u64,
-    /// The page's clock when the node last said anything.
+    /// Arrival time of the node's latest snapshot, update, trace or response, in milliseconds on the
+    /// browser's clock.
     heard_ms: u64,
-    /// Does the node speak at present?
+    /// Whether the dashboard is connected and receiving updates.
     is_current: bool,
 }
 
-/// What one notice means to those who watch it happen.
+/// The effects of one server message that the caller of `View::apply` must handle.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Applied {
-    /// Messages to be seen on their way, oldest first.
+    /// The gossip messages to animate, oldest first.
     pub flashes: Vec<Flash>,
-    /// The node said that it stops, and why.
+    /// The reason for the node's shutdown, if it announced one.
     pub goodbye: Option<String>,
 }
 
-/// A message between the observed node and a member.
+/// A gossip message between the observed node and a member, to be animated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flash {
     pub from: NodeId,
     pub to: NodeId,
-    /// Does it carry state, rather than questions and greetings?
+    /// Whether the message carries replicated state, as opposed to a request or handshake.
     pub is_payload: bool,
-    /// How long before the newest record of its batch it happened, in microseconds.
+    /// Age of the message relative to the newest record of its batch, in microseconds.
     pub before_us: u64,
 }
 
 impl View {
-    /// The entry that a new value under this key would replace.
+    /// Returns the register or multi-value register that writing a value to `key` would replace.
     pub fn register(&self, key: &str) -> Option<&EntryView> {
         let entry = |kind| Some(&self.entries.get(&(key.to_owned(), kind))?.view);
         entry(Kind::Register).or_else(|| entry(Kind::MultiValue))
     }
 
-    /// Takes in what the node says. `now_ms` is the page's clock.
+    /// Applies a message from the observed node. `now_ms` is the time on the browser's clock.
     pub fn apply(&mut self, notice: ServerMessage, now_ms: u64) -> Applied {
         let mut news = Applied::default();
         match notice {
             ServerMessage::Snapshot { at_us, status, members, entries, badge } => {
                 self.begin(&status, now_ms);
                 self.is_read_only = badge.is_none();
-                // What changed while nobody watched has no time of its own.
+                // The tracked key may have changed at an unknown time while the dashboard was disconnected.
                 self.around.moved(None, now_ms);
                 self.members = Rc::default();
                 self.entries = Rc::default();
@@ -168,13 +174,13 @@ impl View {
                 self.revisions.requests += 1;
             }
             ServerMessage::Goodbye { reason, .. } => news.goodbye = Some(reason),
-            // It opens sockets and says nothing of the cluster.
+            // A token is used for connecting, and contains no cluster state.
             ServerMessage::Token { .. } => {}
         }
         news
     }
 
-    /// The connection was lost: everything is kept, and from now on it ages.
+    /// Marks the view as stale after the connection was lost. All data is kept.
     pub fn interrupt(&mut self) {
         if !self.is_current {
             return;
@@ -190,33 +196,37 @@ impl View {
         self.revisions.node += 1;
     }
 
-    /// The observed node's name.
+    /// Returns the observed node's name, or `None` before the first snapshot.
     pub fn node(&self) -> Option<&NodeId> {
         self.status.as_ref().map(|status| &status.node)
     }
 
-    /// The other members that are alive and have an address, so that an answer can be expected of them.
+    /// Returns the other members that are alive and have an address, and so can be expected to respond
+    /// to queries.
     pub fn alive_peers(&self) -> impl Iterator<Item = &MemberView> {
         let members = self.members.values().map(|member| &member.view);
         members.filter(|it| !it.is_self && it.status == Status::Alive && it.address.is_some())
     }
 
-    /// Is everything as the node last said, and does it still speak?
+    /// Returns `true` if the dashboard is connected and the view is up to date.
     pub fn is_current(&self) -> bool {
         self.is_current
     }
 
-    /// How old everything is, in milliseconds; none before the node spoke.
+    /// Returns the time since the node's latest message, in milliseconds, or `None` before the
+    /// first snapshot.
     pub fn age_ms(&self, now_ms: u64) -> Option<u64> {
         self.status.as_ref().map(|_| now_ms.saturating_sub(self.heard_ms))
     }
 
-    /// The observed node's clock when it last spoke, and the page's clock then.
+    /// Returns the time of the latest snapshot or update, in microseconds on the observed node's clock and in
+    /// milliseconds on the browser's clock.
     pub fn told_at(&self) -> (u64, u64) {
         (self.at_us, self.told_ms)
     }
 
-    /// What is worth keeping of it: what costs little, since it is shared with what comes after.
+    /// Returns a snapshot for the history. It is cheap, because it shares its collections with this view and
+    /// omits the feed, rates and requests.
     pub fn kept(&self) -> Self {
         Self {
             status: self.status.clone(),
@@ -233,12 +243,13 @@ impl View {
         }
     }
 
-    /// The observed node's clock, as far as the page can tell now.
+    /// Estimates the time on the observed node's clock at `now_ms` on the browser's clock.
     pub fn node_clock_us(&self, now_ms: u64) -> u64 {
         self.at_us.saturating_add(now_ms.saturating_sub(self.told_ms).saturating_mul(1_000))
     }
 
-    /// Another node or another life of it: what was counted and listed before does not go on.
+    /// Prepares for a snapshot. If it comes from another cluster, node or node generation, resets the state
+    /// that no longer applies.
     fn begin(&mut self, status: &StatusView, now_ms: u64) {
         let before = self.status.as_deref();
         let is_same_cluster = before.is_some_and(|before| before.cluster == status.cluster);
@@ -265,7 +276,7 @@ impl View {
             self.rates.interrupt();
         }
         if !is_same_node || !is_same_life {
-            // This one may lack what the one before has confirmed.
+            // The new node or generation may be missing writes that the previous one acknowledged.
             self.around.end_measure(now_ms);
             self.requests.forget_done();
             self.requests.interrupt();
@@ -285,7 +296,8 @@ impl View {
     ) {
         (self.at_us, self.told_ms, self.heard_ms) = (at_us, now_ms, now_ms);
         self.rates.count(&status.totals, at_us);
-        // What the others know is told against what this node knows, so it changes with that.
+        // The members' sync states are relative to the observed node's store, so a store change also counts
+        // as a change to the members.
         let is_store_moved = self.status.as_ref().is_none_or(|before| before.store != status.store);
         if is_store_moved {
             (self.moved_us, self.moved_ms) = (at_us, now_ms);
@@ -303,18 +315,20 @@ impl View {
             Rc::make_mut(&mut self.members).insert(id, Rc::new(SeenMember { view, told_us: at_us }));
         }
         for view in entries {
-            // In a large store more entries follow the snapshot: nothing has moved then.
+            // A large store's snapshot continues in later updates. New entries that arrive without a store
+            // change are therefore not new writes.
             let is_news = is_store_moved || self.entries.contains_key(&(view.key.clone(), view.kind));
             self.enter(view, changed_ms.filter(|_| is_news));
         }
     }
 
-    /// How many members the observed node knows.
+    /// Returns the number of members that the observed node knows, according to its status.
     pub fn known(&self) -> usize {
         self.status.as_ref().map_or(0, |status| status.members.values().sum::<u32>() as usize)
     }
 
-    /// A node does not tell whom it has forgotten, but its list does, once it is asked for that.
+    /// Removes the members that the observed node has purged. Updates do not report purges, so this compares
+    /// with the node's queried member list.
     fn drop_forgotten(&mut self) {
         let own = self.node().and_then(|own| self.around.beliefs.get(own));
         let listed = own.map(|own| Rc::clone(&own.of)).filter(|listed| listed.len() == self.known());

@@ -1,46 +1,48 @@
-//! Which moment Live shows: the present, one that stands still, or one that goes on behind the present. Pure, and in
-//! microseconds of the observed node's clock.
+//! The playback state of Live's timeline: live, paused, or playing with a delay. Times are in microseconds on
+//! the observed node's clock, unless a name says otherwise.
 
 use crate::format::{age, counted, time_of_day};
 use crate::live::model::history::Step;
 use rumormill_core::Instant;
 
-/// Lengths of the bar's scale, so that it does not creep while time passes.
+/// The possible lengths of the timeline, in microseconds. Fixed lengths keep the scale from changing
+/// continuously as the history grows.
 const SPANS_US: [u64; 4] = [60_000_000, 120_000_000, 300_000_000, crate::live::model::history::KEPT_US];
 
-/// Whoever goes on no further behind than this follows, in microseconds: a node tells ten times a second at most.
+/// Playback with at most this delay, in microseconds, switches to live mode. A node sends at most ten updates
+/// per second.
 const FOLLOWS_US: u64 = 300_000;
 
-/// The slider's step, in milliseconds.
+/// Step size of the timeline slider, in milliseconds.
 pub const STEP_MS: u64 = 50;
 
-/// Which moment is shown.
+/// The playback state, which determines the displayed time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Time {
-    /// The present.
+    /// Live mode, which displays the present.
     #[default]
     Following,
     Still(u64),
-    /// One so far behind the present, so that time passes.
+    /// Playback that runs this many microseconds behind the present.
     Behind(u64),
 }
 
-/// What the user does to time.
+/// A user action on the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Turn {
-    /// Follow, or no longer.
+    /// Toggles between live mode and pause.
     PauseOrFollow,
-    /// Follow from now on.
+    /// Returns to live mode.
     Follow,
-    /// Let time pass again from the moment that is shown.
+    /// Starts playback from the displayed time.
     GoOn,
-    /// Show this moment.
+    /// Pauses at the given time, in microseconds.
     Seek(u64),
     Step(Step),
 }
 
 impl Time {
-    /// The moment, if it is not the present.
+    /// Returns the displayed time, or `None` in live mode.
     pub fn at_us(self, now_us: u64) -> Option<u64> {
         match self {
             Self::Following => None,
@@ -56,7 +58,7 @@ impl Time {
         }
     }
 
-    /// In one word, for tests and styles.
+    /// Returns a one-word name of the playback state, for tests and CSS.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Following => "following",
@@ -65,14 +67,15 @@ impl Time {
         }
     }
 
-    /// What the bar says: the time of day, and how that stands to the present. So many events came in since.
+    /// Returns the timeline's labels: the displayed time of day, and how far it is behind the present.
+    /// `events` is the number of events since the displayed time.
     pub fn words(self, now_us: u64, events: u64, is_current: bool) -> (String, String) {
         let at_us = self.at_us(now_us).unwrap_or(now_us);
         let day = time_of_day(Instant::from_micros(at_us));
         let behind = age(now_us.saturating_sub(at_us) / 1_000);
         let count = usize::try_from(events).unwrap_or(usize::MAX);
         let events = counted(count, "event", "events");
-        // While time passes its fractions cannot be read.
+        // Omit fractions of a second while the clock is running, because they change too fast to read.
         let whole = day.split('.').next().unwrap_or_default().to_owned();
         match self {
             Self::Following if !is_current => (whole, "as last heard".to_owned()),
@@ -83,27 +86,29 @@ impl Time {
     }
 }
 
-/// The length of the scale for a past that reaches so far back.
+/// Returns the timeline length for a history that covers `kept_us` microseconds.
 pub fn span_us(kept_us: u64) -> u64 {
     SPANS_US.into_iter().find(|span| *span >= kept_us).unwrap_or(crate::live::model::history::KEPT_US)
 }
 
-/// The bar's slider: a scale that ends now, in steps.
+/// Converts between times and positions of the timeline slider, whose right end is the present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Slider {
     start_us: u64,
     first_us: u64,
-    /// Its end, in milliseconds.
+    /// The slider's maximum value, in milliseconds.
     pub max_ms: u64,
 }
 
 impl Slider {
-    /// A slider so long, of which a part is known.
+    /// Creates a slider that covers the `span_us` microseconds up to `now_us`. The history starts
+    /// at `first_us`.
     pub fn new(first_us: u64, now_us: u64, span_us: u64) -> Self {
         Self { start_us: now_us.saturating_sub(span_us), first_us, max_ms: span_us / 1_000 }
     }
 
-    /// Where it stands, in milliseconds. At its end is the present only, so that a step forth leads there.
+    /// Returns the slider's position, in milliseconds. The maximum is reserved for live mode, so that the
+    /// user can always step forward to it.
     pub fn value_ms(&self, time: Time, now_us: u64) -> u64 {
         match time.at_us(now_us) {
             None => self.max_ms,
@@ -111,7 +116,8 @@ impl Slider {
         }
     }
 
-    /// What a user asks for who moves it there. The first step back from the present stands still already.
+    /// Returns the action for moving the slider to `value_ms`. The maximum selects live mode, and any other
+    /// position pauses.
     pub fn turn(&self, value_ms: u64) -> Turn {
         match value_ms {
             _ if value_ms >= self.max_ms => Turn::Follow,
@@ -120,7 +126,7 @@ impl Slider {
     }
 }
 
-/// Where a moment stands on a scale that ends now, in percent.
+/// Returns the position of `at_us`, in percent, on a timeline that ends at `now_us`.
 pub fn percent(at_us: u64, now_us: u64, span_us: u64) -> f64 {
     let behind = now_us.saturating_sub(at_us).min(span_us);
     100.0 - behind as f64 / span_us.max(1) as f64 * 100.0

@@ -1,28 +1,32 @@
-//! How far the trace of each member is known, and in which stretches no message of it can be missing. Pure.
+//! Tracks how much of each member's trace has been fetched, and the intervals (stretches) in which its
+//! message record has no gaps.
 
 use crate::live::model::feed::Account;
 use rumormill_api::{PastView, QUERY_RECORDS_MAX};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Instant, NodeId, TraceEvent, TraceRecord};
 
-/// A member notes messages for so long after it was asked what happens at it, in milliseconds: the node's `ASKED_SPAN`.
+/// Time for which a member keeps recording messages after it is queried for its events, in milliseconds. It
+/// must match the node's `TRACE_REQUEST_SPAN`.
 const NOTED_MS: u64 = 10_000;
 
 #[derive(Debug, Clone, Default)]
 pub struct Traces {
-    /// Up to where each member's trace is known, on its clock.
+    /// The time up to which each member's trace has been fetched, in microseconds on that member's clock.
     traced_us: Map<NodeId, u64>,
-    /// Of those that told their messages: when they were asked the last time, and the stretch that they are in; none if
-    /// they may not have noted messages before that.
+    /// For each member whose messages are being polled: the time of the last answered query, and the number
+    /// of its current gapless interval. The number is `None` if the member may not have been recording before
+    /// that query.
     talked: Map<NodeId, (u64, Option<u64>)>,
-    /// How many stretches have begun.
+    /// Number of gapless intervals that have been started, used to number the next one.
     stretches: u64,
-    /// By how much the times of what they say to each other may be wrong at most, in microseconds; none before any told.
+    /// The largest error bound of the converted message timestamps, in microseconds, or `None` before the
+    /// first response.
     pub talk_within_us: Option<u64>,
 }
 
 impl Traces {
-    /// A member's trace is of interest from this time on, unless it was before.
+    /// Sets the time from which a member's trace is fetched, unless it is already set.
     pub fn begin(&mut self, member: &NodeId, at_us: u64) {
         self.traced_us.or_insert_with(member.clone(), || at_us);
     }
@@ -31,17 +35,18 @@ impl Traces {
         self.traced_us.get(member).copied().unwrap_or_default()
     }
 
-    /// Some of a member's messages will never be told.
+    /// Records that some of a member's messages were missed, which ends its gapless interval.
     pub fn miss_talk(&mut self, member: &NodeId) {
         self.talked.remove(member);
     }
 
-    /// What of it is kept of a moment.
+    /// Returns a copy with only the field that a history snapshot needs.
     pub fn kept(&self) -> Self {
         Self { talk_within_us: self.talk_within_us, ..Self::default() }
     }
 
-    /// What happened at a member, told on the observed node's clock.
+    /// Processes a member's response that includes messages. Returns its events, with timestamps converted to
+    /// the observed node's clock.
     pub fn talk(&mut self, member: NodeId, past: PastView, asked_ms: u64, now_ms: u64) -> Account {
         let stretch = self.stretch(&member, &past.records, asked_ms, now_ms);
         let here = |at: Instant| Instant::from_micros(past.here_us(at.as_micros()));
@@ -52,8 +57,9 @@ impl Traces {
         Account { records, stretch, is_here: past.ahead_us.is_some(), ..account }
     }
 
-    /// The stretch that what a member told of its messages belongs to. It goes on only where nothing can be missing
-    /// since the answer before; what it tells first was noted, if at all, because others asked.
+    /// Returns the number of the gapless interval that a member's `records` belong to. An interval continues
+    /// only if nothing can be missing since the previous response. A first response has no interval, because
+    /// the member was recording only if another client had queried it.
     fn stretch(
         &mut self,
         member: &NodeId,
@@ -76,7 +82,8 @@ impl Traces {
         stretch
     }
 
-    /// What happened at a member, on its own clock.
+    /// Advances the fetch position of a member's trace past `records`. Returns the events with their
+    /// timestamps still on the member's clock.
     pub fn trace(&mut self, member: NodeId, records: Vec<TraceRecord>) -> Account {
         let untold = is_cut(&records).then(|| member.clone());
         if let Some(newest) = records.iter().map(|record| record.at.as_micros()).max() {
@@ -86,7 +93,8 @@ impl Traces {
     }
 }
 
-/// Were there more than are told at once? It is not known, and so assumed, where there are just as many.
+/// Returns `true` if a response may have been truncated. A response with exactly the maximum number of
+/// records is assumed to be truncated.
 fn is_cut(records: &[TraceRecord]) -> bool {
     records.len() >= QUERY_RECORDS_MAX
 }

@@ -1,5 +1,5 @@
-//! Incidents as the lines of "What happened": those that begin and end together, alike and before the same witness, are one
-//! trouble. Pure.
+//! Groups incidents into the lines of the incident list. Incidents of the same kind form one group (a
+//! `Trouble`) if the same node recorded them and they start and end at about the same time.
 
 use crate::format::{age, at_least, listed};
 use crate::live::model::incidents::{APART_US, GONE, Witnessed, is_absence_of, is_instant, lasts};
@@ -9,7 +9,7 @@ use rumormill_core::{
     sort::{sort, sort_by},
 };
 
-/// The troubles that last, then the others, the newest first.
+/// Groups `incidents`. Ongoing groups come first, and each part is sorted newest first.
 pub fn grouped(mut incidents: Vec<Witnessed<'_>>) -> Vec<Trouble> {
     sort_by(&mut incidents, |(a, _), (b, _)| (is_open(a), a.since_us).cmp(&(is_open(b), b.since_us)));
     let mut troubles: Vec<Trouble> = Vec::new();
@@ -31,23 +31,24 @@ fn is_open(incident: &IncidentView) -> bool {
     lasts(incident) && incident.state != "left"
 }
 
-/// What happened to some members, or to some services of one member, at about the same time.
+/// A group of simultaneous incidents of several members, or of several services on one member.
 #[derive(Debug, Clone)]
 pub struct Trouble {
     pub witness: NodeId,
-    /// Is its node absent at present?
+    /// Whether the first incident's node is currently suspected, down or has left.
     is_unheard: bool,
-    /// At least one, the oldest first.
+    /// The group's incidents, oldest first. Never empty.
     pub incidents: Vec<IncidentView>,
 }
 
 impl Trouble {
-    /// The incident with which it began.
+    /// Returns the group's oldest incident.
     pub fn first(&self) -> &IncidentView {
         &self.incidents[0]
     }
 
-    /// Does it last, and want attention? A member that has left does not.
+    /// Returns `true` if the incidents are ongoing and need attention. A member that left gracefully
+    /// needs none.
     pub fn is_open(&self) -> bool {
         is_open(self.first())
     }
@@ -69,7 +70,7 @@ impl Trouble {
             && self.incidents.iter().all(|it| (&it.node, &it.service) != (&other.node, &other.service))
     }
 
-    /// In a sentence, without the time at which it began.
+    /// Describes the group in one sentence, without its start time.
     pub fn sentence(&self, now_us: u64) -> String {
         let IncidentView { node, service, state, reason, began_earlier, then, .. } = self.first();
         let mut names: Vec<&str> =
@@ -92,13 +93,15 @@ impl Trouble {
         };
         let witness = &self.witness;
         let is_shared = !reason.is_empty() && self.incidents.iter().all(|it| it.reason == *reason);
-        // A check begins its reason with the time, which the line has already.
+        // Strip the timestamp that a health check puts before its reason, because the list already shows
+        // the time.
         let untimed =
             reason.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map(|(_, rest)| rest);
         let why =
             if is_shared { format!(" (last reason: {})", untimed.unwrap_or(reason)) } else { String::new() };
         let state = if state == "suspect" { "suspected" } else { state };
-        // Others may have seen it sooner, or not at all.
+        // Attribute the observation to its witness, because other nodes may have seen the incident earlier or
+        // not at all.
         let saw = match (service, state) {
             (Some(_), _) => format!("{witness} saw {who} {state} for {lasted}{why}"),
             (None, "suspected") => format!("{witness} suspected {who} for {lasted}{why}"),

@@ -5,7 +5,8 @@ use crate::live::model::state::View;
 use rumormill_api::IncidentView;
 use rumormill_core::Generation;
 
-/// A member is in a state from one second to another, and then in the next. No next one: it lasts.
+/// Returns an incident in which `node` is in `state` for the given span of seconds, and then changes to
+/// `then`. If `then` is empty, the incident is ongoing.
 fn member(node: &str, state: &str, (since_s, until_s): (u64, u64), then: &str) -> IncidentView {
     IncidentView {
         node: id(node),
@@ -24,7 +25,7 @@ fn down(node: &str, span: (u64, u64), then: &str) -> IncidentView {
     member(node, "down", span, then)
 }
 
-/// The service `db` on `c` is down.
+/// Returns an incident in which the service `db` on node `c` is down.
 fn db(span: (u64, u64), then: &str) -> IncidentView {
     IncidentView { service: Some("db".into()), ..down("c", span, then) }
 }
@@ -33,7 +34,7 @@ fn late(incident: IncidentView) -> IncidentView {
     IncidentView { began_earlier: true, ..incident }
 }
 
-/// What `a`, which is observed, and `b` and `w` remember.
+/// Combines the incident records of the observed node `a` and the members `b` and `w`, in that order.
 fn told_by(testimonies: &[&[IncidentView]]) -> Remembered {
     let mut remembered = Remembered::default();
     let sources = [(Source::Observed, "a"), (Source::Oldest, "b"), (Source::SecondOldest, "w")];
@@ -43,14 +44,14 @@ fn told_by(testimonies: &[&[IncidentView]]) -> Remembered {
     remembered
 }
 
-/// The lines after one minute.
+/// Asserts that the incident list contains the `expected` sentences at the 60-second mark.
 #[track_caller]
 fn check(testimonies: &[&[IncidentView]], expected: &[&str]) {
     let said: Vec<_> = told_by(testimonies).troubles.iter().map(|it| it.sentence(60_000_000)).collect();
     assert_eq!(said, expected);
 }
 
-/// Records of `c` or of its service, of two runs, with every kind of begin and end.
+/// Returns incidents of node `c` and its service, for two generations and with every kind of start and end.
 fn records() -> Vec<IncidentView> {
     let mut records = vec![down("c", (50, 50), "restarted")];
     for span in [(0, 8), (2, 30), (20, 29), (29, 31), (45, 58)] {
@@ -88,7 +89,8 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
             a.until_us.is_some_and(|until_us| until_us + 5_000_000 < b.since_us)
         };
         if ours == theirs || (is_same_run && is_one_end) {
-            // A goodbye that was heard late says more than that there was a restart.
+            // A graceful leave that was noticed late may be shown too, because it adds information to
+            // the restart.
             let is_late_goodbye = |it: &&IncidentView| it.state == "left" && it.until_us > Some(55_000_000);
             assert!(shown.len() == 1 || shown.iter().any(is_late_goodbye), "told twice: {pair:?}");
         } else if theirs.then.is_some()

@@ -1,22 +1,23 @@
-//! Values as people type and read them. The page holds each as the JSON text that the node wrote, and never as numbers of its
-//! own: so no digit changes on the way. Pure.
+//! Converts values to and from the text that users type and read. Values stay in the JSON text form that the
+//! node sent and are never converted to floating point, so numbers keep every digit.
 
 use rumormill_api::exact::Json;
 use serde_json::{Value, value::RawValue};
 
-/// JSON up to this length stays on one line.
+/// Maximum length of JSON that is displayed on one line, in bytes.
 const UNINDENTED_BYTES_MAX: usize = 60;
 
-/// What a person typed as a value: JSON if it reads as such, else the text itself. It is written as a node will write it.
+/// Parses user input as JSON, or as a plain string if it is not valid JSON. The result is normalised in the
+/// same way as on a node.
 pub fn value_from(typed: &str) -> Json {
     match RawValue::from_string(typed.to_owned()) {
-        // What no node takes is left for the node to refuse.
+        // If the JSON is not a valid store value, send it unchanged so that the node rejects it.
         Ok(raw) => Json(rumormill_core::Value::raw(&raw).map_or(raw, |value| value.to_raw())),
         Err(_) => Value::from(typed).into(),
     }
 }
 
-/// What kind of JSON a value is.
+/// The JSON type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     Null,
@@ -38,31 +39,34 @@ pub fn form(value: &Json) -> Form {
     }
 }
 
-/// The direction of writing, as HTML names it. JSON reads from the left, whatever its texts do.
+/// Returns the HTML `dir` attribute for a value. Values other than strings are always left-to-right, even if
+/// they contain right-to-left text.
 pub fn direction(value: &Json) -> &'static str {
     if form(value) == Form::Text { "auto" } else { "ltr" }
 }
 
-/// What a list holds; nothing of any other value.
+/// Returns the elements of a JSON array, or an empty vector for any other value.
 pub fn parts(value: &Json) -> Vec<Json> {
     serde_json::from_str(value.0.get()).unwrap_or_default()
 }
 
-/// A value as one would type it: the other way round.
+/// Formats a value as a user would type it. This is the inverse of `value_from`.
 pub fn typed(value: &Json) -> String {
     let text = serde_json::from_str::<String>(value.0.get()).ok();
-    // A field makes a line feed of every carriage return.
+    // A text field converts carriage returns to line feeds, so a string that contains one must stay in
+    // JSON form.
     let is_plain = |text: &String| !text.contains('\r') && serde_json::from_str::<&RawValue>(text).is_err();
     text.filter(is_plain).unwrap_or_else(|| value.0.get().to_owned())
 }
 
-/// The same where it is read: a text also has quotes if one could not see where it begins or ends.
+/// Formats a value for display. Unlike `typed`, this also quotes a string whose start or end would
+/// be invisible.
 pub fn shown(value: &Json) -> String {
     shown_key(&typed(value))
 }
 
-/// The texts in which a search finds a value: as it is shown, indented, and as its own texts read. Each is made only
-/// when the one before did not do.
+/// Returns the forms of a value that a search matches against: as displayed, indented, and with escape
+/// sequences resolved. The iterator is lazy, so a form is built only if the previous ones did not match.
 pub fn readings(value: &Json) -> impl Iterator<Item = String> {
     let ways: [fn(&Json) -> Option<String>; 3] = [
         |value| Some(shown(value)),
@@ -75,14 +79,15 @@ pub fn readings(value: &Json) -> impl Iterator<Item = String> {
     ways.into_iter().filter_map(move |way| way(value))
 }
 
-/// The name of a key where it is read.
+/// Formats a key for display. It is quoted if it is empty, or starts or ends with whitespace other than a
+/// line feed.
 pub fn shown_key(text: &str) -> String {
     let is_blank = |end: Option<char>| end.is_none_or(|end| end.is_whitespace() && end != '\n');
     let hides = is_blank(text.chars().next()) || is_blank(text.chars().next_back());
     if hides { Value::from(text).to_string() } else { text.to_owned() }
 }
 
-/// A list or an object over several lines, if it is too long to be read in one.
+/// Pretty-prints an array or object that is too long for one line. Returns `None` for any other value.
 pub fn indented(value: &Json) -> Option<String> {
     let text = value.0.get();
     if text.len() <= UNINDENTED_BYTES_MAX || !matches!(form(value), Form::List | Form::Object) {

@@ -1,5 +1,5 @@
-//! The way of the page's latest write, in words: who had it from whom, and of whoever lacks it, why, as far as that is
-//! known. It derives and words; it asks nobody.
+//! Describes the propagation of the dashboard's latest write: from which peer each member received it, and
+//! any known reason why a member is missing it. This module sends no queries.
 
 use crate::format::{counted, listed};
 use crate::live::model::holders::is_in_sync;
@@ -9,11 +9,12 @@ use crate::live::model::state::{SeenMember, View};
 use rumormill_core::{Event, NodeId, Status, TraceEvent};
 use std::collections::VecDeque;
 
-/// What a member said of its links holds for so long, in milliseconds: it is asked again after two seconds.
+/// Time for which a member's reported links count as current, in milliseconds. Members are polled for them
+/// every two seconds.
 const LINKS_FRESH_MS: u64 = 5_000;
 
-/// The whole way, from who wrote it on: after each, who had it from there. Times would not tell that order, since clocks
-/// differ.
+/// Describes the write's propagation tree, breadth-first from the writer. The order follows the senders
+/// rather than the arrival times, because clocks differ.
 pub(in crate::live) fn way(measure: &Measure) -> String {
     let mut holders = measure.holders();
     let mut parts = vec![format!("{} wrote it", holders.remove(0))];
@@ -23,7 +24,8 @@ pub(in crate::live) fn way(measure: &Measure) -> String {
         _ => None,
     };
     while !holders.is_empty() {
-        // Whose way does not begin with the write comes last: first those who had it from someone who is not known to.
+        // Members whose path does not lead back to the writer come last. Among them, start with those whose
+        // sender is not known to have the write.
         let is_first = |id: &&&NodeId| from(id).is_none_or(|from| !holders.contains(&from));
         let teller =
             tellers.pop_front().or_else(|| from(holders.iter().find(is_first).unwrap_or(&holders[0])));
@@ -38,7 +40,7 @@ pub(in crate::live) fn way(measure: &Measure) -> String {
     format!("{}.", parts.join("; "))
 }
 
-/// What is known of one member and the write, as a sentence.
+/// Describes how the write reached member `id`, or why the member is not known to have it.
 pub(in crate::live) fn of_member(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     match measure.members.get(id) {
         _ if *id == measure.origin => format!("{id} wrote it."),
@@ -51,7 +53,7 @@ pub(in crate::live) fn of_member(measure: &Measure, view: &View, id: &NodeId, no
     }
 }
 
-/// Those that are not known to have it and have not left, each with the reason.
+/// Returns an explanation for each member that has not left and is not known to have the write.
 pub(in crate::live) fn lacking(measure: &Measure, view: &View, now_ms: u64) -> Vec<String> {
     let holders = measure.holders();
     let gone = |id: &NodeId| matches!(status(view, id), Some(Status::Leaving | Status::Left));
@@ -59,7 +61,7 @@ pub(in crate::live) fn lacking(measure: &Measure, view: &View, now_ms: u64) -> V
     lacking.map(|id| lacks(measure, view, id, now_ms)).collect()
 }
 
-/// By way of whom it came to a member, the writer first; as far back as is known.
+/// Returns the known part of the path by which the write reached member `id`, in forwarding order.
 fn chain<'a>(measure: &'a Measure, id: &'a NodeId) -> Vec<&'a str> {
     let mut chain = vec![id.as_str()];
     let mut last = id;
@@ -79,7 +81,8 @@ fn status(view: &View, id: &NodeId) -> Option<Status> {
 
 fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     let (through, is_followed) = (view.node().unwrap_or(&measure.origin), measure.ended_ms.is_none());
-    // A write that loses against a later one changes nothing, and leaves no trace.
+    // A write that arrives after a newer one changes nothing and leaves no trace record, so also compare the
+    // store hashes.
     let has_seen = |member: &SeenMember| {
         let told_us = member.view.report.as_ref().map(|report| report.at_us);
         is_in_sync(view, member) && measure.wrote_us.is_some() && told_us > measure.wrote_us
@@ -96,7 +99,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     let is_active = status(view, id).is_none_or(Status::is_active);
     let has_address = view.members.get(id).is_some_and(|member| member.view.address.is_some());
     let told = match measure.members.get(id) {
-        // What a member said before the page moved may no longer hold.
+        // Responses from before a failover or a restart of the observed node may be outdated.
         Some(_) if !is_followed => Some("the page no longer follows this write".to_owned()),
         Some(Arrival::Lacking) => {
             Some("when it was last asked, it had noted no change of the key".to_owned())
@@ -113,7 +116,7 @@ fn lacks(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> String {
     format!("{id} is not known to have it: {}.", reasons.join("; "))
 }
 
-/// That nobody who has the write has a link with a member, if that is known of each of them.
+/// Returns an explanation if every member that has the write is known to have no link to member `id`.
 fn unlinked(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> Option<String> {
     let links_of = |of: &NodeId| {
         let fresh = |at_ms: u64| now_ms.saturating_sub(at_ms) <= LINKS_FRESH_MS;
@@ -135,7 +138,8 @@ fn unlinked(measure: &Measure, view: &View, id: &NodeId, now_ms: u64) -> Option<
     })
 }
 
-/// How often limiters put off a message to a member since the write, if they did.
+/// Describes how often rate limiters have deferred a message to member `id` since the write, or returns
+/// `None` if no deferral is known.
 fn denied(measure: &Measure, view: &View, id: &NodeId) -> Option<String> {
     if measure.ended_ms.is_some() {
         return None;
@@ -172,7 +176,8 @@ mod tests {
         ArrivalView { at_us: Some(at_us), from: Some(id(from)), ahead_us: Some(0), within_us: 9 }
     }
 
-    /// Written at a, then at b and, by way of b, at c; d was asked and lacks it, e was not asked.
+    /// Returns a write that propagated from a to b to c. Member d reported that it is missing the write, and
+    /// e has not been polled.
     fn measure() -> Measure {
         let members = ["b", "c", "d", "e"].into_iter().map(id);
         let mut measure = Measure::new(1, "k".to_owned(), id("a"), 900, 1_000).among(members, 0);

@@ -1,5 +1,5 @@
-//! A simulated cluster that is like the one in sight: as many members, configured as the observed node is, with what it
-//! holds, and messages that travel as long as they were seen to. Pure. It is a model: real networks do not keep to it.
+//! Builds a simulation that approximates the observed cluster: the same members, the observed node's
+//! configuration and data, and the measured latency. A real network can behave differently from this model.
 
 use crate::format::counted;
 use crate::lab::model::handoff::Handoff;
@@ -13,24 +13,25 @@ use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Kind, MessageKind, NodeId, Status, TraceEvent, TraceRecord};
 
-/// Most writes that entries are made of; more would only delay the start.
+/// Maximum number of writes used to copy entries into the simulation. More would delay its start.
 const WRITES_MAX: usize = 100;
 
-/// An answer that took longer than this was no answer to the question that it seemed to follow, in microseconds.
+/// Maximum plausible round-trip time, in microseconds. A later response is assumed to belong to
+/// another request.
 const TRIP_MOST_US: u64 = 2_000_000;
 
-/// Fewer round trips than this are no measurement.
+/// Minimum number of round trips needed to estimate the latency.
 const TRIPS_LEAST: usize = 3;
 
-/// A setup like the cluster in sight, and what its latency was found from.
+/// A simulation setup that approximates the observed cluster, and the measurement behind its latency.
 pub(in crate::live) struct Fitted {
     pub setup: Setup,
-    /// How long a message travels one way, in microseconds, and from how many round trips that was found; none while too
-    /// few were seen: then the setup's latency is a guess.
+    /// The one-way latency in microseconds, and the number of round trips from which it was estimated. `None`
+    /// if there were too few, in which case `setup` has the default latency.
     pub trip: Option<(u64, usize)>,
 }
 
-/// The cluster in sight as a setup; none before a node spoke.
+/// Returns a simulation setup for the cluster's active members, or `None` before the first snapshot.
 pub(in crate::live) fn fitted(view: &View) -> Option<Fitted> {
     let status = view.status.as_deref()?;
     let active = view.members.values().filter(|member| member.view.status.is_active()).count();
@@ -46,7 +47,7 @@ pub(in crate::live) fn fitted(view: &View) -> Option<Fitted> {
     Some(Fitted { setup, trip })
 }
 
-/// The cluster in sight, to be simulated; none before a node spoke.
+/// Returns a copy of the cluster and its data for the Lab, or `None` before the first snapshot.
 pub(in crate::live) fn handover(view: &View) -> Option<Handoff> {
     let status = view.status.as_deref()?;
     let Fitted { setup, trip } = fitted(view)?;
@@ -85,13 +86,13 @@ pub(in crate::live) fn handover(view: &View) -> Option<Handoff> {
     Some(Handoff { name, setup, script: operations, from_us: 0, model_of: Some(words) })
 }
 
-/// Which simulated node stands for which member.
+/// Maps the cluster's members to simulated nodes.
 struct Cast<'a> {
-    /// The members that are active or down, by name: the first is node 0.
+    /// The members that are active or down, sorted by name. A member's index is its simulated node's number.
     names: Vec<&'a NodeId>,
-    /// Those that are down.
+    /// The simulated nodes whose members are down.
     down: Vec<u32>,
-    /// Those that take part, the observed one first: they can write.
+    /// The simulated nodes whose members are active and can therefore write. The observed node is first.
     up: Vec<u32>,
 }
 
@@ -99,7 +100,7 @@ impl<'a> Cast<'a> {
     fn of(view: &'a View) -> Self {
         let is_there = |status: Status| status.is_active() || status == Status::Down;
         let there = view.members.values().filter(|member| is_there(member.view.status));
-        // The observed one takes part, however many there are.
+        // Sort the observed node first, so that truncating a large cluster never removes it.
         let mut there: Vec<_> = there.collect();
         sort_by(&mut there, |a, b| b.view.is_self.cmp(&a.view.is_self));
         there.truncate(NODES_MAX as usize);
@@ -114,14 +115,15 @@ impl<'a> Cast<'a> {
     }
 }
 
-/// What is done at the start.
+/// The operations that run at the start of the simulation, and the numbers of copied and omitted entries.
 struct Script {
     operations: Vec<(u64, Operation)>,
     entries: usize,
     left_out: usize,
 }
 
-/// What is done at the start: those that are down stop, the others write what the observed node holds.
+/// Builds the initial operations: members that are down crash, and the others write the observed
+/// node's entries.
 fn script(view: &View, cast: &Cast<'_>) -> Script {
     let mut script: Vec<Operation> = cast.down.iter().map(|node| Operation::Crash(*node)).collect();
     let writes_from = script.len();
@@ -137,7 +139,7 @@ fn script(view: &View, cast: &Cast<'_>) -> Script {
     Script { operations, entries, left_out: view.entries.len() - entries }
 }
 
-/// The writes that make an entry; none if it cannot be made.
+/// Returns the writes that recreate an entry, or an empty vector if it cannot be recreated.
 fn operations(key: &str, kind: Kind, value: &Json, cast: &Cast<'_>) -> Vec<Operation> {
     let Some(node) = cast.up.first().copied() else { return Vec::new() };
     let (key, text) = (key.to_owned(), |value: &Json| value.0.get().to_owned());
@@ -150,7 +152,7 @@ fn operations(key: &str, kind: Kind, value: &Json, cast: &Cast<'_>) -> Vec<Opera
             .iter()
             .map(|it| Operation::Add { node, key: key.clone(), element: text(it) })
             .collect(),
-        // What stands beside each other was written at once, each at a node of its own.
+        // Recreate conflicting values by writing each one concurrently on a different node.
         Kind::MultiValue => {
             let put =
                 |(node, it): (&u32, Json)| Operation::Put { node: *node, key: key.clone(), value: text(&it) };
@@ -160,13 +162,15 @@ fn operations(key: &str, kind: Kind, value: &Json, cast: &Cast<'_>) -> Vec<Opera
     }
 }
 
-/// How long a message travels one way, in microseconds, and from how many round trips that was found: half their median.
+/// Estimates the one-way latency in microseconds, as half the median round-trip time. Also returns the number
+/// of round trips used.
 fn trip<'a>(records: impl Iterator<Item = &'a TraceRecord>, own: &NodeId) -> Option<(u64, usize)> {
     let mut trips: Vec<u64> = round_trips(records, own).into_iter().map(|(_, us)| us).collect();
     Some((median(&mut trips)? / 2, trips.len())).filter(|_| trips.len() >= TRIPS_LEAST)
 }
 
-/// The times from a summary or a survey to the same member's answer, in microseconds by the observed node's own clock.
+/// Returns the round-trip times from each `Summary` or `Survey` that `own` sent to the peer's response, in
+/// microseconds on the clock of `own`.
 pub(super) fn round_trips<'a>(
     records: impl Iterator<Item = &'a TraceRecord>,
     own: &NodeId,

@@ -1,19 +1,18 @@
-//! How the Live place words what it shows: names, kinds of values, and what happened. Pure text; nothing here
-//! knows where it is shown.
+//! Formats member names, tags, value kinds and event lines for display in Live.
 
 use crate::format::counted;
 use crate::live::model::feed::{Line, What};
 use crate::ui::event_text;
 use rumormill_core::Kind;
 
-/// A member's name where there is little room. Long names differ at their ends.
+/// Shortens a long member name. The middle is elided, because long names usually differ at the end.
 pub fn short(id: &rumormill_core::NodeId) -> String {
-    // Names of nodes are ASCII.
+    // Node names are ASCII, so slicing by bytes cannot split a character.
     let name = id.as_str();
     if name.len() > 24 { format!("{}…{}", &name[..6], &name[name.len() - 12..]) } else { name.to_owned() }
 }
 
-/// The tags of a member or a service.
+/// Formats the tags of a member or service as comma-separated `name=value` pairs.
 pub fn tags<'a>(tags: impl IntoIterator<Item = (&'a String, &'a String)>) -> String {
     tags.into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
 }
@@ -27,7 +26,7 @@ pub fn kind(kind: Kind) -> &'static str {
     }
 }
 
-/// A line of the feed, without its time.
+/// Formats a line of the event feed, without its timestamp.
 pub fn line(line: &Line) -> String {
     match &line.what {
         What::Record(record) => event_text::line(record).text,

@@ -1,4 +1,4 @@
-//! The members by zone, and how far each zone is from the observed node. Pure.
+//! Groups members by zone, and computes the round-trip time from the observed node to each zone.
 
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
@@ -8,10 +8,10 @@ use crate::runs::band::median;
 use rumormill_api::MemberView;
 use rumormill_core::sort::sort;
 
-/// Until the node has said which tag it goes by.
+/// The zone tag that is assumed until the observed node reports its configured one.
 const TAG: &str = "zone";
 
-/// Of how many of the latest round trips into a zone the median is shown.
+/// Number of recent round trips to a zone from which the displayed median is computed.
 const TRIPS_MAX: usize = 15;
 
 fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {

@@ -1,5 +1,6 @@
-//! The matrix of beliefs: a row for each member that is asked, a column for each member that anyone knows; a mark says
-//! for what the one holds the other. Where rows differ, the members do not agree, and that is said in words.
+//! The membership matrix. It has a row for each queried member and a column for each known member, and a cell
+//! shows the column member's status according to the row member. A sentence above it summarises
+//! any disagreement.
 
 use crate::format::{age, counted, listed};
 use crate::live::model::around::{Belief, asked, unasked};
@@ -15,19 +16,21 @@ use yew::prelude::*;
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct BeliefsProps {
     pub model: Model,
-    /// Counts the changes of the members and of what others say.
+    /// The revision counters of the members and of the query results, which trigger re-rendering.
     pub revision: (u64, u64),
-    /// The page's clock, for ages.
+    /// The displayed time in milliseconds on the browser's clock, used to compute ages.
     pub now_ms: u64,
 }
 
-/// Names of so many letters stand upright above their column, or the marks would stand far apart. A guess by eye.
+/// Maximum length of a horizontal column header, in characters. Longer names are rotated to keep the
+/// columns narrow.
 const NAME_FLAT_MAX: usize = 4;
 
-/// Most columns. A guess: a matrix of more is not read.
+/// Maximum number of columns. A larger matrix is unreadable.
 const COLUMNS_MAX: usize = 48;
 
-/// So many columns of short names fit side by side on a phone; above more of them names stand upright too.
+/// Maximum number of horizontal column headers that fit on a phone. With more columns, the headers
+/// are rotated.
 const COLUMNS_FLAT_MAX: usize = 8;
 
 #[component]
@@ -66,7 +69,7 @@ pub(in crate::live) fn BeliefsMatrix(props: &BeliefsProps) -> Html {
     }
 }
 
-/// Whom this page or anybody who was asked knows.
+/// Returns every member that the observed node or any queried member knows, sorted by name.
 fn known(view: &View) -> Vec<NodeId> {
     let mut ids: Set<NodeId> = view.members.keys().cloned().collect();
     ids.extend(view.around.beliefs.values().flat_map(|belief| belief.of.keys().cloned()));
@@ -75,7 +78,7 @@ fn known(view: &View) -> Vec<NodeId> {
 
 fn row(id: &NodeId, view: &View, columns: &[NodeId], now_ms: u64) -> Html {
     let width = columns.len().to_string();
-    // A member holds at least itself: where there is nothing, it never answered.
+    // A member's list always contains the member itself, so an empty list means that it has never responded.
     let Some(belief) = view.around.beliefs.get(id).filter(|belief| !belief.of.is_empty()) else {
         return html! {
             <tr key={id.as_str()}>
@@ -94,7 +97,8 @@ fn row(id: &NodeId, view: &View, columns: &[NodeId], now_ms: u64) -> Html {
     }
 }
 
-/// Whether a member has what stands under the key in question, if there is one. In words: the marks mean something else here.
+/// Renders whether a member has the tracked key, if there is one. It uses text, because the matrix's symbols
+/// show member status.
 fn has(id: &NodeId, view: &View) -> Html {
     let sought = view.around.sought.as_deref().zip(view.members.get(id));
     let has = sought.map(|(sought, member)| sought.has(view, member));
@@ -105,7 +109,7 @@ fn has(id: &NodeId, view: &View) -> Html {
     }
 }
 
-/// That one does not answer, why, and how old its row is.
+/// If the latest query to a member failed, describes the error and the age of the member's row.
 fn silence(id: &NodeId, belief: &Belief, now_ms: u64) -> Option<String> {
     let why = sentence(belief.error.as_ref()?);
     if belief.of.is_empty() {
@@ -115,7 +119,7 @@ fn silence(id: &NodeId, belief: &Belief, now_ms: u64) -> Option<String> {
     Some(format!("{id} does not answer; its row is what it said {age} ago. {why}"))
 }
 
-/// A reason as a sentence of its own.
+/// Capitalises an error message and adds a final full stop if needed.
 fn sentence(why: &str) -> String {
     let mut letters = why.chars();
     let first: String = letters.next().map(|letter| letter.to_ascii_uppercase().into()).unwrap_or_default();
@@ -134,7 +138,7 @@ fn cell(status: Option<Status>, of: &NodeId) -> Html {
     }
 }
 
-/// The marks that are in sight, in words.
+/// Renders the legend for the statuses that appear in the matrix.
 fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId]) -> Html {
     let held: Set<Health> = rows
         .iter()
@@ -144,8 +148,8 @@ fn legend(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId]) -> Html {
     of_members(&|health| held.contains(&health), false, &[])
 }
 
-/// Whether all who answer agree, and if not, about whom; and who does not answer. What those without a row said, or
-/// said before they fell silent, does not count: it is old.
+/// Summarises whether the responding members agree, which members they disagree about, and which members do
+/// not respond. Lists from unresponsive members and from members without a row are stale, and are ignored.
 fn verdict(beliefs: &Map<NodeId, Rc<Belief>>, rows: &[&NodeId], known: &[NodeId]) -> String {
     let told = || rows.iter().filter_map(|id| Some((id.as_str(), &**beliefs.get(*id)?)));
     let answers: Vec<&Belief> =

@@ -1,4 +1,5 @@
-//! A traffic chart as shapes. A second that nobody watched breaks the lines and is shown as a gap. Pure.
+//! Lays out a traffic chart as drawing layers. Seconds that were not observed interrupt the lines and are
+//! shown as gaps.
 
 use crate::browser::math::pow;
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
@@ -6,7 +7,7 @@ use crate::draw::{chart::Plot, layout::Point};
 
 const SPAN_S: usize = 120;
 
-/// With room for the scales' words.
+/// Returns the plot area, with margins for the axis labels.
 fn plot(size: (f32, f32)) -> Plot {
     Plot::new(size, [8.0, 8.0, 18.0, 48.0], moment_us(0))
 }
@@ -15,7 +16,8 @@ fn moment_us(ago_s: usize) -> u64 {
     (SPAN_S - 1 - ago_s) as u64 * 1_000_000
 }
 
-/// What was sent and received in each second, the newest last. `label` names a value on the scale.
+/// Builds the chart from each second's sent and received rates, oldest first. `label` formats a value on the
+/// vertical axis.
 pub(super) fn layers(
     seconds: &[Option<[f64; 2]>],
     label: &dyn Fn(f64) -> String,
@@ -26,7 +28,8 @@ pub(super) fn layers(
     let at = |ago_s, value: f64| plot.at(moment_us(ago_s), (value / top) as f32);
     let newest_first = seconds.iter().rev().take(SPAN_S).enumerate();
     let known: Vec<_> = newest_first.filter_map(|(ago_s, rates)| Some((ago_s, (*rates)?))).collect();
-    // Between known seconds only: what lies before the first one was not lost, it was not watched yet.
+    // Mark gaps only between observed seconds. The time before the first one precedes the observation, and is
+    // not a gap.
     let gaps = known.windows(2).filter(|pair| pair[1].0 > pair[0].0 + 1);
     let gaps: Vec<_> = gaps.map(|pair| plot.span(moment_us(pair[1].0), moment_us(pair[0].0))).collect();
     let wide = gaps.iter().filter(|(from, to)| to.x - from.x > 70.0);
@@ -55,7 +58,8 @@ pub(super) fn layers(
     layers
 }
 
-/// The top of the scale and the step between its lines: 1, 2 or 5 times a power of ten, three to five steps.
+/// Returns the maximum of the vertical axis and the step between grid lines. The step is 1, 2 or 5 times a
+/// power of ten, and at least a third of `largest`.
 fn scale(largest: f64) -> (f64, f64) {
     if !largest.is_finite() || largest <= 0.0 {
         return (1.0, 1.0);
@@ -77,7 +81,7 @@ mod tests {
 
     const SIZE: (f32, f32) = (400.0, 100.0);
 
-    /// The stretches of what was sent, and the gaps.
+    /// Lays out a chart, and returns the line segments of the sent series and the gap rectangles.
     fn laid(values: &[Option<f64>], size: (f32, f32)) -> (Vec<Vec<Point>>, Vec<(Point, Point)>) {
         let seconds: Vec<_> = values.iter().map(|value| value.map(|sent| [sent, 0.0])).collect();
         let (mut lines, mut gaps) = (Vec::new(), Vec::new());

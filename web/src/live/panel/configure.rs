@@ -1,5 +1,6 @@
-//! The dialog that changes how members gossip while they run: one node is sent the fields that changed, all members
-//! are sent all that the form shows. What each node answers is shown.
+//! The dialog that changes the gossip settings of running members, and shows each member's response. A single
+//! node is sent only the changed fields. If all members are updated, they are sent every gossip setting in
+//! the form.
 
 use crate::lab::wire::setup::{Edit, Field, Setup};
 use crate::live::model::words::short;
@@ -11,15 +12,16 @@ use rumormill_core::{NodeId, Tuning};
 use serde_json::{Map, Value};
 use yew::prelude::*;
 
-/// What the dialog's fields hold.
+/// The contents of the dialog's form.
 #[derive(Debug, Clone)]
 struct Draft {
-    /// What the node had when the form was filled.
+    /// The node's settings at the time the form was initialised.
     tuning: Tuning,
     setup: Setup,
-    /// The log's filter, if the node lets it be changed.
+    /// The log filter, or `None` if the node does not allow changing it.
     log: Option<String>,
-    /// A member that does not let it be changed refuses all that comes with it.
+    /// Whether the user edited the log filter. It is sent only if edited, because a member that cannot change
+    /// it rejects the whole request.
     is_log_edited: bool,
     everywhere: bool,
 }
@@ -35,7 +37,8 @@ impl Draft {
         }
     }
 
-    /// Whoever comes back to the node's own kind of limiter finds its numbers again.
+    /// Applies an edit. Switching back to the node's current kind of rate limiter restores that
+    /// limiter's values.
     fn edit(&mut self, edit: Edit, before: &Self) {
         let is_back = edit == Edit::Limiter(before.setup.limiter);
         self.setup = self.setup.clone().edited(edit);
@@ -44,7 +47,7 @@ impl Draft {
         }
     }
 
-    /// The fields that are to be changed, or what is wrong with one of them.
+    /// Returns the settings to send, or an error message if a field is invalid or nothing has changed.
     fn changes(&self, before: &Self) -> Result<Map<String, Value>, String> {
         let in_force = serde_json::to_value(before.tuning).expect("a tuning is plain data");
         let mut changes = Map::new();
@@ -58,7 +61,7 @@ impl Draft {
         if changes.is_empty() { Err("Nothing is changed yet.".to_owned()) } else { Ok(changes) }
     }
 
-    /// The fields as a node's configuration has them.
+    /// Returns the form's fields with the names and JSON values that a node's configuration uses.
     fn values(&self) -> [(&'static str, Result<Value, String>); 7] {
         let setup = &self.setup;
         let json = |limiter| serde_json::to_value(limiter).expect("a limiter is plain data");
@@ -84,11 +87,11 @@ enum Msg {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct ConfigureProps {
     pub model: Model,
-    /// Counts the changes of what others say.
+    /// The revision counter of the query results, which triggers re-rendering.
     pub revision: u64,
-    /// All members that could be configured, the observed node in front.
+    /// The members that can be configured, with the observed node first.
     pub members: Vec<NodeId>,
-    /// Apply these changes to these members.
+    /// Called with the members to configure and the changes to apply.
     pub on_tune: Callback<(Vec<NodeId>, Map<String, Value>)>,
     pub onclose: Callback<()>,
 }

@@ -1,5 +1,5 @@
-//! Through which node the user looks: an address that is typed, or one of the members. It passes on what was said and
-//! judges nothing.
+//! The controls for choosing the observed node, by address or from the member list. They forward the user's
+//! input without validating it.
 
 use crate::live::component::Live;
 use crate::live::model::words::short;
@@ -12,7 +12,7 @@ use crate::{
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// The `id` of the field for the address.
+/// The HTML `id` of the address field.
 pub(in crate::live) const ADDRESS_ID: &str = "live-address";
 
 pub(in crate::live) fn connect_bar(live: &Live, on: &Callback<Msg>) -> Html {
@@ -55,10 +55,11 @@ pub(in crate::live) fn connect_bar(live: &Live, on: &Callback<Msg>) -> Html {
     }
 }
 
-/// What stands in the list for an address that no member has.
+/// The option value for "Another address" in the node selector.
 const OTHER: &str = "…";
 
-/// The choice of the node whose view is shown: among the members that can be looked through, or another address.
+/// Renders the selector for the observed node, which lists the reachable members and an option to enter
+/// another address.
 pub(in crate::live) fn seen_from(
     members: Vec<(NodeId, AttrValue)>,
     seen_through: Option<&NodeId>,

@@ -1,5 +1,6 @@
-//! The bar of time for hours: how many members were up at the end of each minute that nodes remember, and where incidents began. Of those
-//! minutes only counts are known, so the slider tells them and leaves the rest of the page as it is.
+//! The extended timeline, which covers hours. It shows the number of active members at the end of each
+//! recorded minute, and the start of each incident. Only counts are recorded, so its slider displays them
+//! without changing the rest of the page.
 
 use crate::format::{bytes, counted, when};
 use crate::live::course::{self, curve};
@@ -15,9 +16,9 @@ const MINUTE_US: u64 = 60_000_000;
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct DayProps {
     pub model: Model,
-    /// Counts the changes of what others say.
+    /// The revision counter of the query results, which triggers re-rendering.
     pub revision: u64,
-    /// How far it goes back.
+    /// Length of the timeline, in hours.
     pub hours: u64,
 }
 
@@ -39,7 +40,7 @@ pub(in crate::live) fn DayBar(props: &DayProps) -> Html {
         None => format!("No minute around {} is remembered.", when(at_us, now_us)),
     };
     let troubles = &view.around.remembered.troubles;
-    // A step of the slider may be several minutes under a finger.
+    // Search a wider range on long timelines, where a small touch movement spans several minutes.
     let reach_us = MINUTE_US.max(steps * MINUTE_US / 200);
     let near = troubles.iter().filter(|it| it.first().since_us.abs_diff(at_us) <= reach_us);
     if let Some(nearest) = near.clone().min_by_key(|it| it.first().since_us.abs_diff(at_us)) {

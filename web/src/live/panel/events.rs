@@ -1,5 +1,5 @@
-//! What happens at the observed node, as it happens: filter, search, pause, and a message to look at. It shows lines; the
-//! feed keeps them.
+//! The events panel: incidents and live events, with filtering, search, pause and message details. The events
+//! themselves are stored in the model's feed.
 
 use crate::format::{age, counted, group, listed, time_of_day, when};
 use crate::live::component::Live;
@@ -17,14 +17,16 @@ use rumormill_core::{Event, TraceEvent};
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// How many lines are looked at for those that are shown: some of them say the same.
+/// Maximum number of lines read from the feed before duplicates are merged.
 const FOLDED_MAX: usize = 400;
 
-/// Only a simulator knows of faults and losses.
+/// The event topics that Live offers. Faults and message losses are excluded, because only the simulator
+/// records them.
 const TOPICS: [Topic; 6] =
     [Topic::Change, Topic::Member, Topic::Limit, Topic::Link, Topic::Message, Topic::Round];
 
-/// Among real nodes, a link that fails is the first sign of a fault.
+/// Returns the initial event filter. It includes link events, because in a real cluster a failed link is the
+/// first sign of a fault.
 pub(in crate::live) fn first_filter() -> Filter {
     let mut filter = Filter::default();
     filter.edit(FilterEdit::Toggle(Topic::Link));
@@ -78,7 +80,7 @@ impl Live {
     }
 }
 
-/// Why the list is not all that has happened.
+/// Renders the reasons why the event list is incomplete: a pause, a flood of events, or dropped events.
 fn warnings(view: &View, behind: Option<u64>) -> Html {
     let (feed, events) = (&view.feed, |count| counted(count as usize, "event", "events"));
     let flood = feed.pace.flood().filter(|_| view.is_current()).map(|count| {
@@ -98,13 +100,13 @@ fn warnings(view: &View, behind: Option<u64>) -> Html {
         .collect()
 }
 
-/// What went wrong, a line each, as far back as nodes remember.
+/// Renders the incidents that nodes have recorded, one group per line.
 fn incidents(view: &View, filter: &Filter, now_ms: u64) -> Html {
     let remembered = &view.around.remembered;
     let (Some(status), Some(witnesses)) = (&view.status, remembered.witnesses()) else {
         return Html::default();
     };
-    // What a node said that is silent does not go on by itself.
+    // While disconnected, freeze the durations of ongoing incidents at the node's last update.
     let now_us = if view.is_current() { view.node_clock_us(now_ms) } else { view.told_at().0 };
     let all = &remembered.troubles;
     let lines = all.iter().zip(0..).filter_map(|(trouble, key)| {
@@ -130,8 +132,8 @@ fn paused_words(feed: &Feed, behind: u64) -> String {
     format!("Paused{at}, {} behind", counted(behind as usize, "event", "events"))
 }
 
-/// Lines that say the same of the same node one after another are one, the newest, with how many they are. So are
-/// links that fail again and again, whatever happens between.
+/// Merges consecutive identical events from the same node, and returns the newest line of each run with its
+/// count. Identical link failures are merged even if other events are between them.
 fn folded(lines: &[Rc<Line>]) -> Vec<(&Rc<Line>, u32)> {
     let mut folded: Vec<(&Rc<Line>, u32)> = Vec::new();
     for line in lines {

@@ -1,10 +1,10 @@
-//! The help: what Live shows, and what the keys do.
+//! The help dialog, which describes Live and lists its keyboard shortcuts.
 
 use crate::live::model::shortcuts::HELP;
 use crate::ui::{Check, Dialog, key_list};
 use yew::prelude::*;
 
-/// The help: do single keys work?
+/// Renders the help dialog. `keys` is whether single-key shortcuts are enabled.
 pub(in crate::live) fn help(keys: bool, on_keys: Callback<bool>, onclose: Callback<()>) -> Html {
     html! {
         <Dialog title="Live" testid="live-help" {onclose}>

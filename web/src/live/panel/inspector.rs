@@ -1,4 +1,4 @@
-//! Everything that is known of one member, and the way to see the cluster as it does. It shows facts and derives none.
+//! The panel with the details of one member, and a button to make that member the observed node.
 
 use crate::format::{age, bytes, counted, group, time_of_day, when};
 use crate::live::model::knowledge::{self, Health, MemberRow};
@@ -14,7 +14,8 @@ use rumormill_api::StatusView;
 use rumormill_core::{Duration, Instant, LimiterConfig, NodeId};
 use yew::prelude::*;
 
-/// The selected member, or else the observed node. `on_connect_to` takes an address to see the cluster through.
+/// Renders the details of the selected member, or of the observed node if none is selected. `on_connect_to`
+/// is called with the address of a member to observe.
 pub(in crate::live) fn inspector(
     model: &Model,
     selected: Option<&NodeId>,
@@ -55,7 +56,7 @@ pub(in crate::live) fn inspector(
     }
 }
 
-/// Since when a member is not alive, why, and what to do.
+/// If the member is suspected, down or has left, renders since when, the cause, and what the operator can do.
 fn trouble(row: &MemberRow, view: &View) -> Html {
     let (state, advice) = match row.health {
         Health::Suspect => ("Suspected", "Unless it answers, it will count as down."),
@@ -71,7 +72,8 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
     };
     let incident = view.around.remembered.of_member(&row.id);
     let since = incident.map(|(incident, witness)| {
-        // It counts from the suspicion, and others may have heard it since.
+        // Name the witness: the time is that of its first suspicion, and other nodes may have reached the
+        // member since.
         let what = match row.health {
             Health::Left => String::new(),
             _ => format!(", missed by {}", words::short(witness)),
@@ -94,7 +96,7 @@ fn trouble(row: &MemberRow, view: &View) -> Html {
     }
 }
 
-/// When a write was made, in words, once that is known.
+/// Formats the time of a write as a phrase, or returns an empty string if the time is not known yet.
 pub(in crate::live) fn wrote_at(measure: &Measure) -> String {
     let at = |us| format!(" at {}", time_of_day(Instant::from_micros(us)));
     measure.wrote_us.map(at).unwrap_or_default()

@@ -1,5 +1,5 @@
-//! The entries of the observed node's store: keys, values, who wrote them and when, and the ways to change them. It
-//! shows what the node says; a value only changes here once the node says so.
+//! The key list: the observed node's entries with their values, authors and ages, and the buttons that modify
+//! them. A displayed value changes only after the node reports the change.
 
 use crate::format::{age, counted, group};
 use crate::lab::model::story;
@@ -19,45 +19,46 @@ use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use yew::prelude::*;
 
-/// Most elements or conflicting values with an act of their own.
+/// Maximum number of set elements or conflicting values that get their own button.
 const PARTS_MAX: usize = 200;
 
-/// Most letters of a value in its row: more than the widest screen shows.
+/// Maximum number of characters of a value in its table row. This is more than fits on the widest screen.
 const LINE_MAX: usize = 400;
 
-/// How long a changed entry is marked, in milliseconds.
+/// Time for which a changed entry is highlighted, in milliseconds.
 const FRESH_FOR_MS: u64 = 2_000;
 
-/// How long a delete waits to be confirmed, in milliseconds.
+/// Time within which the user must confirm a delete, in milliseconds.
 const CONFIRM_WITHIN_MS: u32 = 20_000;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct KeysProps {
-    /// The moment that is shown.
+    /// The model at the displayed time, which may be in the past.
     pub model: Model,
-    /// What a write replaces, whichever moment is shown.
+    /// The current model, against which writes are checked regardless of the displayed time.
     pub present: Model,
-    /// Counts the changes of the entries and of the requests.
+    /// The revision counters of the entries and of the write requests, which trigger re-rendering.
     pub revision: (u64, u64),
-    /// The page's clock, for ages.
+    /// The displayed time in milliseconds on the browser's clock, used to compute ages.
     pub now_ms: u64,
-    /// Is there a connection to write through?
+    /// Whether the dashboard is connected and authorised to write.
     pub can_write: bool,
     pub on_ask: Callback<Write>,
-    /// The key of which it is shown who has what stands there.
+    /// The key that the user chose to track. The diagram shows which members have it.
     pub sought: Option<String>,
-    /// Show that of another key, or of none.
+    /// Called to change or clear the tracked key.
     pub on_seek: Callback<Option<String>>,
-    /// The ways to all else.
+    /// The links to the other panels.
     pub ways: Html,
-    /// Has the panel the whole width?
+    /// Whether the panel uses the full width.
     pub is_wide: bool,
-    /// Give it that, or take it back.
+    /// Called to toggle `is_wide`.
     pub on_wide: Callback<()>,
 }
 
 impl KeysProps {
-    /// Can an entry be deleted or settled? Not if something else stands there by now. A counter may never stand still.
+    /// Returns `true` if the entry can be deleted or its conflict resolved, which requires that its value has
+    /// not changed. Counters are exempt, because they may change continuously.
     fn can_replace(&self, seen: &EntryView) -> bool {
         let present = self.present.view.borrow();
         let now = present.entries.get(&(seen.key.clone(), seen.kind));
@@ -121,7 +122,8 @@ pub(in crate::live) fn KeysPanel(props: &KeysProps) -> Html {
     }
 }
 
-/// One or none: the key that is opened, or the entry that is deleted once this is confirmed.
+/// State that holds an optional selection, such as the expanded key or the entry whose deletion
+/// awaits confirmation.
 type Chosen<T> = UseStateHandle<Option<T>>;
 
 fn choose<T: Clone + 'static, E>(chosen: &Chosen<T>, key: Option<T>) -> Callback<E> {
@@ -212,7 +214,7 @@ fn entry_row(
     }
 }
 
-/// What kind of value stands under a key.
+/// Returns the label for the type of an entry's value.
 fn type_word(seen: &EntryView) -> &'static str {
     match (seen.kind, form(&seen.value)) {
         (Kind::Register, Form::Text) => "text",
@@ -226,7 +228,8 @@ fn is_conflict(seen: &EntryView) -> bool {
     seen.kind == Kind::MultiValue && parts(&seen.value).len() > 1
 }
 
-/// A deleted key is gone at every node, and nobody can bring it back: so it takes two clicks.
+/// Renders the buttons that confirm or cancel a delete. A delete needs confirmation because it applies to
+/// every node and cannot be undone.
 fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> Html {
     let (key, is_possible) = (&seen.key, props.can_replace(seen));
     let (ask, on_ask, on_done) =
@@ -245,7 +248,8 @@ fn is_sure(seen: &EntryView, props: &KeysProps, doomed: &Chosen<EntryView>) -> H
     }
 }
 
-/// All of a value. The values of a conflict have each the way to keep it alone, the elements of a set each the way out.
+/// Renders an entry's full value. Each conflicting value has a button to keep only that value, and each set
+/// element has a button to remove it.
 fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     let is_conflict = is_conflict(seen);
     let whole = html! { <p class="entry-value mono" dir={direction(&seen.value)}>{ in_order(&seen.value, &text) }</p> };
@@ -282,7 +286,7 @@ fn whole(seen: &EntryView, text: String, props: &KeysProps) -> Html {
     }
 }
 
-/// Who wrote an entry, and when.
+/// Describes the age and author of a register. Returns an empty string for other kinds.
 fn origin(entry: &SeenEntry, view: &View, now_ms: u64) -> String {
     let seen = &entry.view;
     if seen.kind != Kind::Register {

@@ -1,5 +1,5 @@
-//! The members as a table, the full twin of the ring: whoever needs attention stands at the top. It shows rows and
-//! reports a choice; what a row says is decided by [`crate::live::model::knowledge`].
+//! The member table, which contains all the data of the diagram and lists members that need attention first.
+//! [`crate::live::model::knowledge`] computes the rows.
 
 use crate::draw::nodes::WriteState;
 use crate::format::age;
@@ -10,7 +10,7 @@ use crate::ui::{Column, Panel, RowField, one_line, use_list};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// What the table and its export tell of a member. Scripts read the export: a new field stands last.
+/// The columns of the member table and its CSV export. Scripts read the export, so add new fields at the end.
 pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
     Field::new("member", |row| Some(row.id.to_string())),
     Field::new("health", |row| Some(row.health.as_str().to_owned()))
@@ -35,14 +35,14 @@ type Field = RowField<MemberRow>;
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct MembersProps {
     pub model: Model,
-    /// Counts the changes of the members, and of what others say.
+    /// The revision counters of the members and of the query results, which trigger re-rendering.
     pub revision: (u64, u64),
-    /// The page's clock, for ages.
+    /// The displayed time in milliseconds on the browser's clock, used to compute ages.
     pub now_ms: u64,
     pub selected: Option<NodeId>,
-    /// A member was chosen, or the choice taken back.
+    /// Called when the user selects a member or clears the selection.
     pub on_select: Callback<Option<NodeId>>,
-    /// The way back, where it is a panel of its own.
+    /// The back button, if the table is shown as a separate panel.
     #[prop_or_default]
     pub back: Option<Html>,
 }
@@ -91,7 +91,8 @@ fn knows(row: &MemberRow) -> Html {
     if !row.health.is_active() {
         return "–".into();
     }
-    // Who agrees that nothing stands under a key lacks nothing.
+    // Do not show an in-sync member as missing the key: in that case the key has no value on the observed
+    // node either.
     let agrees = row.knowledge.agrees();
     html! {
         <>
@@ -103,7 +104,7 @@ fn knows(row: &MemberRow) -> Html {
     }
 }
 
-/// How the observed node and the member are in touch.
+/// Describes the state of the link between the observed node and the member.
 pub(in crate::live) fn contact(row: &MemberRow) -> String {
     match row.unanswered_ms {
         _ if row.is_self => "this view".to_owned(),
@@ -114,18 +115,18 @@ pub(in crate::live) fn contact(row: &MemberRow) -> String {
     }
 }
 
-/// Its address without what all addresses have in common.
+/// Returns the member's address without the usual `ws://` prefix and `/gossip` suffix.
 pub(in crate::live) fn place(row: &MemberRow) -> String {
     let address = row.address.as_deref().unwrap_or("no address");
     address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip").to_owned()
 }
 
-/// Of the members that it knows, how many a member holds active.
+/// Formats the number of active members and the total number of members in this member's list.
 pub(in crate::live) fn sees(row: &MemberRow) -> String {
     row.sees.map_or_else(|| "–".to_owned(), |(active, known)| format!("{active} of {known}"))
 }
 
-/// In one word, for tests.
+/// Returns the value of the `data-has` attribute, which tests read.
 fn has_word(has: WriteState) -> &'static str {
     match has {
         WriteState::Has => "yes",
@@ -134,7 +135,7 @@ fn has_word(has: WriteState) -> &'static str {
     }
 }
 
-/// How what a member knows is coloured; the words say the same.
+/// Returns the CSS class that colours a member's sync state. The text conveys the same information.
 pub(in crate::live) fn knowledge_class(knowledge: Knowledge) -> &'static str {
     match knowledge {
         Knowledge::InSync => "knows-all",

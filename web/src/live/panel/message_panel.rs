@@ -1,4 +1,4 @@
-//! The message that is looked at: from whom to whom, why, what it carries, what became of it.
+//! The details of the opened gossip message: its sender, receiver, cause, contents and outcome.
 
 use crate::live::model::message::Looked;
 use crate::ui::{close, fact_list, message_ends};

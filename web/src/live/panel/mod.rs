@@ -1,4 +1,4 @@
-//! What stands around the picture. Panels show the model and hand on what the user does.
+//! The panels and controls around the cluster diagram. They display the model and forward the user's actions.
 
 pub(super) mod beliefs;
 pub(super) mod chart;

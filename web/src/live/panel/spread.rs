@@ -1,5 +1,6 @@
-//! How the latest write spread: measured from member to member, over the band in which 90 of 100 simulated runs of a
-//! cluster like this one lie. The simulation runs in workers while a write is followed, and no longer.
+//! The propagation panel. It plots the measured propagation of the latest write over a prediction band, which
+//! contains 90 of 100 simulated runs of a similar cluster. The simulation runs in workers, and only when a
+//! write is being measured.
 
 use crate::format::counted;
 use crate::live::model::measure::{self, Arrival, Measure};
@@ -26,28 +27,30 @@ use crate::{
 };
 use yew::prelude::*;
 
-/// When the simulated write is, in microseconds: by then the nodes' rounds, which begin together, are out of step.
+/// Time of the simulated write, in microseconds. The nodes' rounds start simultaneously, and have drifted
+/// apart by then.
 const WRITE_US: u64 = 5_000_000;
 
-/// Most workers: the page and the nodes want the machine too.
+/// Maximum number of simulation workers, which leaves CPU time for the dashboard and any local nodes.
 const WORKERS_MAX: usize = 2;
 
-/// A latency that differs by less than this part is the same one measured again: the band is kept.
+/// Relative change in latency that counts as measurement noise. The prediction is recomputed only for a
+/// larger change.
 const LATENCY_LIKE: f64 = 0.25;
 
-/// Most members whose lack of the write is explained; of more it is said how many there are.
+/// Maximum number of members for which a missing write is explained. The rest are only counted.
 const LACKING_SHOWN_MAX: usize = 6;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct SpreadProps {
-    /// Is it in sight?
+    /// Whether the panel is visible.
     pub active: bool,
     pub model: Model,
-    /// Counts the changes of what others say.
+    /// The revision counter of the query results, which triggers re-rendering.
     pub revision: u64,
-    /// Does the form write as this tab's member?
+    /// Whether writes go through this tab's member instead of the observed node.
     pub writes_as_tab: bool,
-    /// Controls at the right end of the heading.
+    /// The controls at the right end of the panel's heading.
     pub actions: Html,
 }
 
@@ -59,13 +62,14 @@ pub(in crate::live) enum Msg {
 #[derive(Debug)]
 pub(in crate::live) struct SpreadPanel {
     workers: Workers,
-    /// What the runs have in common so far.
+    /// The prediction band, from the simulation runs that have finished so far.
     band: Option<Band>,
-    /// The setup that is simulated, and from how many round trips its latency was found.
+    /// The simulated setup, and the number of round trips from which its latency was estimated (`None` for
+    /// the default latency).
     setup: Option<(Setup, Option<usize>)>,
-    /// The write for which it was made.
+    /// The `Measure::number` of the write that the prediction is for.
     of: u64,
-    /// What was told when it was last tried to find the latency.
+    /// The event feed's revision at the last attempt to estimate the latency.
     tried: u64,
     failed: Option<String>,
 }
@@ -128,7 +132,8 @@ impl Component for SpreadPanel {
 }
 
 impl SpreadPanel {
-    /// Simulates the cluster in sight, if a write is followed for which that was not done, or with a guessed latency only.
+    /// Starts a prediction if the measured write has none yet, or if a latency estimate has become available
+    /// to replace the default.
     fn aim(&mut self, ctx: &Context<Self>) {
         if !ctx.props().active {
             return;
@@ -166,7 +171,7 @@ impl SpreadPanel {
         self.go_on();
     }
 
-    /// Is it only guessed how long messages travel?
+    /// Returns `true` if the prediction uses the default latency instead of a measured one.
     fn is_guess(&self) -> bool {
         self.setup.as_ref().is_some_and(|(_, trips)| trips.is_none())
     }
@@ -215,7 +220,7 @@ impl SpreadPanel {
         }
     }
 
-    /// What is compared with what, and how far that can be trusted.
+    /// Describes the prediction's parameters and the limits of the measurement.
     fn how(&self, measure: &Measure) -> String {
         let clocks = match measure.within_us() {
             0 => String::new(),
@@ -247,14 +252,14 @@ impl SpreadPanel {
     }
 }
 
-/// Do both describe the same cluster, but for a latency measured anew?
+/// Returns `true` if the two setups are equal except for a latency difference within `LATENCY_LIKE`.
 fn is_like(a: &Setup, b: &Setup) -> bool {
     let ms = |setup: &Setup| setup.number(Field::Latency).unwrap_or_default();
     let is_near = (ms(a) - ms(b)).abs() <= LATENCY_LIKE * ms(a).max(ms(b));
     is_near && a.clone().with(Field::Latency, b.text(Field::Latency)) == *b
 }
 
-/// What was measured, and how that compares.
+/// Summarises the measurement, and compares it with the prediction.
 fn verdict(measure: &Measure, band: Option<&Band>, is_over: bool, is_guess: bool) -> String {
     let (informed, of) = measure.informed();
     let after = measure.after();
@@ -314,7 +319,7 @@ fn drawn(chart: &Paths, label: &str) -> Html {
     }
 }
 
-/// The way it took, and why it is not everywhere.
+/// Renders the write's propagation path, and the reasons why members are missing the write.
 fn told(measure: &Measure, view: &View, now_ms: u64) -> Html {
     let lacking = way::lacking(measure, view, now_ms);
     let more = lacking.len().saturating_sub(LACKING_SHOWN_MAX);
@@ -333,7 +338,7 @@ fn told(measure: &Measure, view: &View, now_ms: u64) -> Html {
     }
 }
 
-/// The chart's twin: each member and when it had the write.
+/// Renders the chart's data as a table: each member and the time at which it received the write.
 fn arrivals(measure: &Measure) -> Html {
     let columns = vec![Column::text("Member"), Column::number("Had it after"), Column::text("By way of")];
     let rank = |arrival: &Arrival| match arrival {

@@ -1,28 +1,29 @@
-//! The measured curve of a write over the band that the simulator predicts, as paths of an SVG whose box is 1000 by
-//! 1000. Pure; how it looks is the style's business.
+//! Lays out a write's measured propagation curve and the simulator's prediction band as SVG paths in a 1000
+//! by 1000 view box. The style sheet determines their appearance.
 
 use crate::draw::chart::{Plot, area_between, path};
 use crate::runs::Band;
 
-/// A prediction longer than so many times what was measured is cut off, so that the measured curve can be seen.
+/// The prediction is clipped at this multiple of the measured duration, so that the measured curve
+/// stays visible.
 const BEYOND_MEASURED: u64 = 6;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::live) struct Paths {
-    /// Microseconds at the right edge.
+    /// Time since the write at the chart's right edge, in microseconds.
     pub end_us: u64,
-    /// The area in which 90 of 100 simulated runs lie; empty without a band.
+    /// The area that contains 90 of 100 simulated runs. Empty if there is no prediction.
     pub band: String,
-    /// What half of the runs reach.
+    /// The median curve of the simulated runs.
     pub median: String,
-    /// What was measured, as steps.
+    /// The measured step curve.
     pub measured: String,
-    /// The area in which the steps lie for sure, since clocks differ; empty if they do not.
+    /// The area around the measured curve that the clock error allows. Empty if the error bound is zero.
     pub doubt: String,
 }
 
-/// Lays it out. `curve` is the part that had the write from each moment on, which may be off by `within_us`; `is_over`
-/// tells whether more is to come.
+/// Lays out the chart. `curve` gives the fraction of members that had the write over time, `within_us` is the
+/// error bound of those times, and `is_over` is whether the measurement has finished.
 pub(in crate::live) fn paths(
     curve: &[(u64, f32)],
     within_us: u64,
@@ -33,17 +34,17 @@ pub(in crate::live) fn paths(
     let predicted_us = band.map_or(0, |band| {
         band.took_us.map_or_else(|| band.points.last().map_or(0, |point| point.0), |took| took[2])
     });
-    // What is shorter than the clocks can tell needs no room of its own.
+    // A measured duration of zero is below the clock resolution, so it does not limit the time axis.
     let is_measured = is_over && last_us > 0;
     let most_us = if is_measured { last_us.saturating_mul(BEYOND_MEASURED).max(1_000) } else { u64::MAX };
-    // As far as the steps may lie, and a little air at the right, so that the last one is seen to be one.
+    // Include the error bound, and add a right margin so that the last step is visible.
     let sure_us = if curve.len() > 1 { last_us.saturating_add(within_us) } else { last_us };
     let shown_us = sure_us.max(predicted_us.min(most_us));
     let end_us = shown_us.saturating_add(shown_us / 9).max(1_000);
     let plot = Plot::in_svg(end_us);
     let steps = |shift: fn(u64, u64) -> u64| {
         let mut values = curve.to_vec();
-        // The first step is the write, from which all others count.
+        // Do not shift the first point: it is the write itself, to which all other times are relative.
         values.iter_mut().skip(1).for_each(|(at_us, _)| *at_us = shift(*at_us, within_us));
         if is_over { plot.hold(plot.steps(&values), end_us) } else { plot.steps(&values) }
     };

@@ -1,5 +1,5 @@
-//! How the connection stands, in words: the bar at the top, the notice when it is broken, the voice for screen
-//! readers. It reads the connection and the view, and changes neither.
+//! Describes the connection status in the top bar, in the failure notice, and in announcements for screen
+//! readers. It only reads the connection and the view.
 
 use crate::browser::page;
 use crate::format::{age, counted};
@@ -12,10 +12,10 @@ use rumormill_api::Protection;
 use rumormill_core::{NodeId, Status};
 use yew::prelude::*;
 
-/// A report that is older is not just on its way, in milliseconds. A guess: three surveys.
+/// Age at which a member's status report counts as overdue, in milliseconds (three status requests).
 const REPORT_DUE_MS: u64 = 3_000;
 
-/// The connection's state in one word, for tests and styles.
+/// Returns a one-word name of the connection state, for tests and CSS.
 pub(in crate::live) fn state_word(phase: &Phase) -> &'static str {
     match phase {
         Phase::Idle => "idle",
@@ -25,12 +25,13 @@ pub(in crate::live) fn state_word(phase: &Phase) -> &'static str {
     }
 }
 
-/// Does the user want a connection, whether or not there is one?
+/// Returns `true` if the user has requested a connection, whether or not it is established.
 pub(in crate::live) fn is_wanted(phase: &Phase) -> bool {
     *phase != Phase::Idle
 }
 
-/// The members that have an address and such a status, by name.
+/// Returns the names and addresses of the members that have an address and whose status satisfies
+/// `is_wanted`, sorted by name.
 pub(in crate::live) fn addressed_members(
     view: &View,
     is_wanted: fn(Status) -> bool,
@@ -39,8 +40,8 @@ pub(in crate::live) fn addressed_members(
     wanted.filter_map(|member| Some((member.view.id.clone(), member.view.address.clone()?.into()))).collect()
 }
 
-/// The bar at the top: LIVE, through whom, how old, how it stands; controls at its right end. Of a moment of the past that
-/// is shown it says how far behind that is.
+/// Renders the top bar: the observed node, the cluster's status, the age of stale data, and `controls`. If a
+/// past moment is displayed, `past` provides its view and the text that says how far behind it is.
 pub(in crate::live) fn source_bar(
     connection: &Connection,
     view: &View,
@@ -63,7 +64,8 @@ pub(in crate::live) fn source_bar(
     }
 }
 
-/// What is wrong and when it is tried again, if anything is; and whose view is still shown meanwhile.
+/// Renders the notice for a connection failure, if there is one, with the time until the next attempt.
+/// `shown` is the node whose stale data is still displayed.
 pub(in crate::live) fn trouble(
     connection: &Connection,
     shown: Option<&NodeId>,
@@ -91,7 +93,8 @@ pub(in crate::live) fn trouble(
     }
 }
 
-/// What a screen reader says when something changed. It holds no figure that changes by itself.
+/// Returns the status text for screen readers. It omits ages and countdowns, which would cause
+/// constant announcements.
 pub(in crate::live) fn announcement(connection: &Connection, view: &View, now_ms: u64) -> AttrValue {
     match (connection.phase(), connection.trouble(), view.node()) {
         (Phase::Waiting { .. }, Some(trouble), _) => format!("{}. Reconnecting.", trouble.title()).into(),
@@ -144,7 +147,7 @@ fn chip(connection: &Connection, view: &View, rows: &[MemberRow], now_ms: u64) -
     }
 }
 
-/// Who is suspected or down, each behind a comma.
+/// Lists the members that are suspected or down, with a leading comma before each item.
 fn unwell(rows: &[MemberRow]) -> String {
     let mut unwell = String::new();
     for (health, word) in [(Health::Suspect, "suspected"), (Health::Down, "down")] {
@@ -164,7 +167,7 @@ fn live_chip(rows: &[MemberRow], services_not_up: usize) -> (AttrValue, Tone) {
         unwell += &format!(", {} not up", counted(services_not_up, "service", "services"));
     }
     let tone = |good| if unwell.is_empty() { good } else { Tone::Warn };
-    // They are asked each second: until then nobody can say how many have a write.
+    // Members report once per second, so an outdated report is expected shortly after a write.
     let is_in_time = |row: &MemberRow| match row.knowledge {
         Knowledge::Outdated => row.report_age_ms <= Some(REPORT_DUE_MS),
         other => other.agrees(),

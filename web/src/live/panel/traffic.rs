@@ -1,5 +1,5 @@
-//! What the observed node sends and receives: messages and bytes per second as charts, the limiter in words. A chart
-//! is painted when its figures change, never more often than text.
+//! The traffic panel: charts of the observed node's messages and bytes per second, and the state of its rate
+//! limiter. The charts are repainted only when the panel re-renders.
 
 use crate::format::{amount, bytes, group, mark};
 use crate::live::model::rates::Rates;
@@ -7,7 +7,7 @@ use crate::live::{panel::chart, session::Model};
 use crate::{draw::painter::Painter, ui::Panel};
 use yew::prelude::*;
 
-/// What a chart counts.
+/// The quantity that one traffic chart plots.
 struct Unit {
     name: &'static str,
     sent_and_received: fn(Rates) -> [f64; 2],
@@ -30,21 +30,21 @@ const UNITS: [Unit; 2] = [
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct TrafficProps {
     pub model: Model,
-    /// Counts the changes of the node's figures.
+    /// The revision counter of the observed node's status, which triggers re-rendering.
     pub revision: u64,
-    /// Is the place in sight?
+    /// Whether Live is the visible section of the dashboard.
     pub active: bool,
     pub is_dark: bool,
-    /// Controls at the right end of the heading.
+    /// The controls at the right end of the panel's heading.
     pub actions: Html,
 }
 
-/// Has a canvas for each of [`UNITS`].
+/// The traffic panel, which has a canvas for each of [`UNITS`].
 #[derive(Debug, Default)]
 pub(in crate::live) struct TrafficPanel([(NodeRef, Painter); 2]);
 
 impl Component for TrafficPanel {
-    /// A canvas has another size.
+    /// The only message signals that a canvas was resized.
     type Message = ();
     type Properties = TrafficProps;
 
@@ -56,7 +56,7 @@ impl Component for TrafficPanel {
         let props = ctx.props();
         let view = props.model.view.borrow();
         let Some(status) = view.status.as_deref() else { return html! {} };
-        // What it was when the connection broke is not what it is now.
+        // Do not show the last rates before a disconnect as the current ones.
         let now = view.rates.current().filter(|_| view.is_current());
         let put_off = group(status.totals.throttled);
         html! {
@@ -90,7 +90,7 @@ impl Component for TrafficPanel {
             painter.fit();
             let mut seconds: Vec<_> =
                 view.rates.seconds().map(|rates| rates.map(unit.sent_and_received)).collect();
-            // The newest second has only begun: its rate would jump about.
+            // Omit the newest second, because it is incomplete and its rate would fluctuate.
             seconds.pop();
             let layers = chart::layers(&seconds, &|value| mark(&(unit.words)(value)), painter.size());
             painter.paint(layers, props.is_dark);

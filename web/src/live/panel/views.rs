@@ -1,5 +1,5 @@
-//! The panel in which the members are shown, in one of several ways, and what can be chosen for each. It picks the component;
-//! what that shows is its own business.
+//! The panel that shows the members in the selected view, with that view's options. It chooses the component
+//! for the view, and the component renders the content.
 
 use crate::lab::model::view_kind::ViewKind;
 use crate::lab::panel::view_options::{track_selector, views, window};
@@ -15,17 +15,17 @@ use crate::ui::{Check, in_parts};
 use rumormill_core::sort::sort;
 use yew::prelude::*;
 
-/// The `id` of the picture with what stands in its corners.
+/// The HTML `id` of the element that contains the cluster diagram and its controls.
 pub(in crate::live) const PICTURE_ID: &str = "live-picture";
 
-/// How much time can be shown, in microseconds, and in words.
+/// The selectable time windows of the sequence diagram, in microseconds, with their labels.
 const WINDOWS: [(u64, &str); 3] = [(4_000_000, "4 s"), (16_000_000, "16 s"), (60_000_000, "60 s")];
 
-/// Most keys that can be chosen from the list. Any key can be chosen where the keys stand.
+/// Maximum number of keys in the selector for the tracked key. Any key can be tracked from the key list.
 const KEYS_MAX: usize = 40;
 
 impl Live {
-    /// The members as the user wants to see them.
+    /// Renders the members in the selected view.
     pub(in crate::live) fn members_panel(
         &self,
         ctx: &Context<Self>,
@@ -45,7 +45,8 @@ impl Live {
                     selected={self.selected.clone()} {on_select} />
             },
             view_kind => {
-                // Lanes follow the events; the other pictures show ages.
+                // The sequence diagram must update with the event feed. The other views show ages, and update
+                // with the clock.
                 let last = if view_kind == ViewKind::Sequence { revisions.feed } else { now_ms };
                 html! {
                     <PictureView model={model.clone()} canvas={self.picture.clone()} {view_kind}
@@ -82,7 +83,8 @@ impl Live {
         }
     }
 
-    /// What there is to show: where the strategy has no tree, the way of the write stands in its place.
+    /// Returns the view to display. If the broadcast strategy has no computable tree, the propagation tree
+    /// replaces the broadcast tree.
     fn view_kind(&self, model: &Model) -> ViewKind {
         match self.shown {
             ViewKind::Tree if tree_of_strategy(&model.view.borrow()).is_none() => ViewKind::Propagation,
@@ -90,14 +92,15 @@ impl Live {
         }
     }
 
-    /// By what members are coloured: by what they know of all, or of one key.
+    /// Renders the selector for the tracked key, by which members are coloured.
     fn by_key(&self, ctx: &Context<Self>, model: &Model) -> Html {
         let view = model.view.borrow();
         let follows_write = self.view_kind(model) == ViewKind::Propagation && view.around.measured.is_some();
         if follows_write || (view.entries.is_empty() && self.sought.is_none()) {
             return Html::default();
         }
-        // The first choice is no key.
+        // The option with an empty value selects no specific key. The values of the other options are keys
+        // prefixed with `=`.
         let onchange =
             ctx.link().callback(|value: String| Msg::Seek(value.strip_prefix('=').map(str::to_owned)));
         let value = |key: &str| ["=", key].concat();
@@ -106,7 +109,7 @@ impl Live {
         track_selector("live-by-key", self.sought.as_deref().map(value), choices, onchange)
     }
 
-    /// How the view is to be read, if that is not plain.
+    /// Returns the caption that explains the current view, if it needs one.
     fn caption(&self, model: &Model) -> Option<String> {
         let view = model.view.borrow();
         match (self.view_kind(model), &view.around.measured) {
@@ -125,9 +128,10 @@ impl Live {
     }
 }
 
-/// The keys that can be chosen: those that changed last, in order of their names, and the chosen one in any case.
+/// Returns the options for the tracked key, sorted by name: the most recently changed keys, and `chosen`.
 fn key_choices(view: &View, chosen: Option<&str>) -> Vec<String> {
-    // The newest first. Most of a large store is older than all of them, and costs one look.
+    // Keep only the newest `KEYS_MAX` keys, newest first. In a large store, most entries are older and cost
+    // only one search.
     let mut keys: Vec<(u64, &str)> = Vec::new();
     for ((key, _), entry) in view.entries.iter() {
         let changed_ms = entry.changed_ms.unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The form that asks the node to set a key or to add to a counter, and what came of the latest requests. It checks
-//! what can be checked without the node; everything else the node decides.
+//! The write form, which sets a key, increments a counter or adds a set element, and shows the outcomes of
+//! the latest requests. It performs basic validation locally, and leaves the remaining checks to the node.
 
 use crate::live::model::requests::{Asked, Fate};
 use crate::live::model::shortcuts::WRITE_ID;
@@ -18,53 +18,57 @@ use rumormill_core::Kind;
 use serde_json::Value;
 use yew::prelude::*;
 
-/// The `id` of the field for the value.
+/// The HTML `id` of the value field.
 pub(in crate::live) const CONTENT_ID: &str = "live-write-content";
 
-/// How many of the latest requests are shown: the last one, and others that have no answer.
+/// Number of recent requests whose outcomes can be shown. The latest one is shown, and older ones only if
+/// they have no response.
 const FATES_MAX: usize = 3;
 
-/// Up to this length key and value stand side by side.
+/// Maximum length of the key and of the value for which their fields are shown side by side, in bytes.
 const SHORT_BYTES_MAX: usize = 20;
 
-/// A year, as nodes allow.
+/// Maximum TTL, in seconds. It matches the nodes' limit of one year.
 const TTL_S_MAX: u64 = 365 * 24 * 3_600;
 
-/// A command, and the time to live of what it sets in milliseconds.
+/// A write command, and the optional TTL of its value in milliseconds.
 pub(super) type Write = (Command, Option<u64>);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Verb {
     #[default]
     Set,
-    /// To a counter.
+    /// Adds an amount to a counter.
     Add,
-    /// Into a set.
+    /// Adds an element to a set.
     Insert,
 }
 
-/// A value, and whether it expires.
+/// A key's value, and whether that value has a TTL.
 type Reading = (Json, bool);
 
-/// What is about to be written, as it is typed.
+/// The contents of the write form.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::live) struct Draft {
     verb: Verb,
     key: String,
     content: String,
-    /// What stood under each key when it was first named since the last write, and then what was sent from here. Anything
-    /// else is somebody else's.
+    /// The values that the user is aware of: each key's value when it was first entered since the last write,
+    /// followed by the values sent from this form. Any other value is a conflicting write by another client.
     known: Vec<(String, Option<Reading>)>,
-    /// How long the value had left when its editing began.
+    /// The value's remaining TTL when editing began, in milliseconds.
     first_left_ms: Option<u64>,
-    /// Empty for a value that stays; none for one that expires when the present one does.
+    /// The text of the TTL field, in seconds. An empty string means no TTL, and `None` keeps the current
+    /// value's remaining TTL.
     ttl_s: Option<String>,
-    /// The newest request before the form was last sent: beside an error its receipt would look like success.
+    /// ID of the newest request before the last submission. If that submission fails validation, this
+    /// request's outcome is hidden, because it would look like success.
     request_before: Option<u64>,
 }
 
 impl Draft {
-    /// The draft that changes a register, or puts something into a set. `now_us` is the node's clock.
+    /// Creates a draft that edits a register or adds an element to a set. `now_us` is the time on the
+    /// node's clock.
     pub(super) fn editing(entry: &EntryView, now_us: u64) -> Self {
         let key = entry.key.clone();
         if entry.kind == Kind::Set {
@@ -84,7 +88,8 @@ impl Draft {
         }
     }
 
-    /// A key is typed: its editing begins now, unless it has begun.
+    /// Sets the key from the key field. The first time a key is entered, records its current value for
+    /// conflict detection.
     fn name(&mut self, typed: String, view: &View) {
         let before = self.meant_key(view);
         self.key = typed;
@@ -102,7 +107,7 @@ impl Draft {
         self.verb != Verb::Add && self.content.contains('\n')
     }
 
-    /// A blank at an end is a slip, unless there is such a key.
+    /// Returns the key without surrounding whitespace, unless a register exists under exactly the typed key.
     fn meant_key(&self, view: &View) -> String {
         if view.register(&self.key).is_some() { &self.key } else { self.key.trim() }.to_owned()
     }
@@ -111,7 +116,8 @@ impl Draft {
         view.register(&self.meant_key(view)).is_some_and(|entry| entry.kind == Kind::MultiValue)
     }
 
-    /// What the node will say, if the key holds another kind.
+    /// Returns a warning if the key holds another kind of value, in which case the node will reject
+    /// the write.
     fn misfit(&self, view: &View) -> Option<String> {
         let key = self.meant_key(view);
         let verbs = [
@@ -125,7 +131,7 @@ impl Draft {
         Some(format!("This key is a {}. To write another kind there, delete it first.", words::kind(kind)))
     }
 
-    /// What is wrong with it, if a slip would turn JSON into a text.
+    /// Returns the syntax error if a typo would replace a JSON array or object with a plain string.
     fn slip(&self, view: &View) -> Option<String> {
         let entry = view.register(&self.meant_key(view)).filter(|entry| entry.kind == Kind::Register)?;
         let was_json = self.verb == Verb::Set && matches!(form(&entry.value), Form::List | Form::Object);
@@ -134,7 +140,8 @@ impl Draft {
         Some(format!("This is not valid JSON: {why}. To store a text, write it as a JSON text in quotes."))
     }
 
-    /// How long the value has left that this would replace. One that expired while it was edited must not stay for ever.
+    /// Returns the remaining TTL of the value that this draft replaces, in milliseconds. If that value
+    /// expired during editing, the original TTL is used, so that the new value does not become permanent.
     fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
         view.register(&self.meant_key(view))
             .map_or(self.first_left_ms, |entry| left_ms(entry, view.node_clock_us(now_ms)))
@@ -150,10 +157,11 @@ impl Draft {
         }
     }
 
-    /// The request that it makes. What has changed since its editing began is told once, and from then on known.
+    /// Builds the write command. If the key has changed since editing began, the first call fails with a
+    /// warning, and the next call overwrites the value.
     ///
     /// # Errors
-    /// What is missing, or has changed meanwhile, in words.
+    /// Returns a message for the user if the input is incomplete or invalid, or if the key has changed.
     fn ask(&mut self, view: &View) -> Result<Command, String> {
         let key = self.meant_key(view);
         if key.is_empty() {
@@ -167,7 +175,8 @@ impl Draft {
             Verb::Set => {
                 let now = (key.clone(), view.register(&key).map(reading));
                 known.retain(|(known, _)| *known == key);
-                // Until the node has done the last write, an earlier value may still stand there.
+                // Accept only the newest known value, unless the last write has not succeeded and an earlier
+                // value may still be current.
                 if view.requests.iter().find(|asked| asked.ask.key() == key).is_none_or(Asked::is_done) {
                     known.drain(..known.len().saturating_sub(1));
                 }
@@ -219,7 +228,7 @@ fn is_like_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 
-/// What the form holds, and why it was not sent.
+/// The form's draft, and the error that prevented its last submission.
 pub(super) type FormState = Latest<(Draft, Option<String>)>;
 
 pub(super) fn write_form(
@@ -270,7 +279,7 @@ pub(super) fn write_form(
     let (ttl_s, is_multi_value) = (draft.ttl_s.clone().or(left_s), draft.is_multi_value(&view));
     let may_expire = ttl_s.is_none() && draft.verb == Verb::Set && !draft.key.is_empty() && !is_multi_value;
     let on_ttl = edited(|draft, text, _| draft.ttl_s = Some(text));
-    // Neither a double click nor a key that is held answers a warning.
+    // A double click or an auto-repeated Enter must not confirm a warning.
     let is_warned = error.is_some();
     let onkeydown = Callback::from(move |event: KeyboardEvent| {
         match is_warned && event.repeat() && event.key() == "Enter" {
@@ -367,7 +376,8 @@ fn type_words(value: &Json) -> &'static str {
     }
 }
 
-/// A value's text. In JSON each text keeps its own direction of writing, or it would take quotes and numbers along.
+/// Renders a value's text. In JSON, each string is isolated for bidirectional layout, so that right-to-left
+/// text does not reorder the surrounding quotes and numbers.
 pub(super) fn in_order(value: &Json, text: &str) -> Html {
     if form(value) == Form::Text || text.is_ascii() {
         return text.into();
@@ -383,7 +393,7 @@ fn isolated(value: &Json) -> Html {
 }
 
 fn fate(asked: &Asked, view: &View) -> Html {
-    // Each keeps its own direction of writing.
+    // Isolate the key and the value, so that each keeps its own text direction.
     let of = |what: &Json, link: &str, key: &str| html! { <>{ isolated(what) }{ link }{ in_parts(&shown_key(key)) }</> };
     let is = |key: &str, value: &Json, more: &str| {
         html! { <>{ in_parts(&shown_key(key)) }{ " = " }{ isolated(value) }{ more.to_owned() }</> }
@@ -394,7 +404,7 @@ fn fate(asked: &Asked, view: &View) -> Html {
         Command::Add { key, element } => of(element, " into ", key),
         Command::Remove { key, element } => of(element, " out of ", key),
         Command::Delete { key } => html! { <>{ "delete " }{ in_parts(&shown_key(key)) }</> },
-        // Questions are not kept among the writes.
+        // Queries and configuration changes are never stored among the write requests.
         Command::Query { at, .. } | Command::Configure { at, .. } => at.to_string().into(),
         Command::Increment { key, by } => {
             let sign = if *by < 0 { '−' } else { '+' };
@@ -427,7 +437,7 @@ fn fate(asked: &Asked, view: &View) -> Html {
     receipt("live-fate", what, state, words.into())
 }
 
-/// What was asked of a node, and what came of it.
+/// Renders a list item with a request and its outcome.
 pub(super) fn receipt(testid: &'static str, what: Html, state: &'static str, words: Html) -> Html {
     html! {
         <li class={classes!("fate", format!("fate-{state}"))} data-testid={testid} data-fate={state}>

@@ -1,5 +1,5 @@
-//! Turns what is known of the members and their messages into the input of the cluster's picture. Pure. Rows are in the order
-//! of their names.
+//! Converts the members and their messages into the input of the cluster diagram. The functions in this
+//! module expect the member rows to be sorted by name.
 
 use crate::draw::{
     broadcast_tree::BroadcastTree,
@@ -14,14 +14,15 @@ use crate::live::model::state::{Flash, View};
 use crate::live::model::zones;
 use rumormill_core::NodeId;
 
-/// How long a message travels on the screen, in milliseconds. Real ones take less than an eye can follow.
+/// Duration of a message's animation, in milliseconds. Real messages arrive too quickly to see.
 pub(super) const TRAVEL_MS: f64 = 450.0;
 
-/// How far the picture runs behind what happened, in milliseconds: the node tells ten times a second, and what it
-/// received must have arrived in the picture before what it then sends departs.
+/// Delay between an event and its animation, in milliseconds. The node reports events ten times per second,
+/// and a received message must finish its animation before the messages that it caused start theirs.
 pub(super) const BEHIND_MS: f64 = 600.0;
 
-/// What stands still is drawn so far from either end at least, as a part of its way: members would hide it.
+/// Minimum distance of a paused message from either end of its path, as a fraction of the path. Any closer, a
+/// member's symbol would hide it.
 const BESIDE: f32 = 0.14;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -29,7 +30,7 @@ pub(super) struct InFlight {
     from: u32,
     to: u32,
     is_payload: bool,
-    /// When it departs in the picture, by the page's clock.
+    /// Start time of the message's animation, in milliseconds on the browser's clock.
     pub departs_ms: f64,
 }
 
@@ -41,8 +42,8 @@ impl InFlight {
     }
 }
 
-/// When a message departs in the picture. One that was sent at `at_ms` departs then, one that was received then
-/// arrives then, both as much later as the picture runs behind.
+/// Returns the start time of a message's animation. A sent message departs at `at_ms` and a received message
+/// arrives at `at_ms`, both delayed by `BEHIND_MS`.
 fn departure_ms(at_ms: f64, is_received: bool) -> f64 {
     at_ms + BEHIND_MS - if is_received { TRAVEL_MS } else { 0.0 }
 }
@@ -50,14 +51,14 @@ fn departure_ms(at_ms: f64, is_received: bool) -> f64 {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Motion {
     Moving,
-    /// Not now: a moment of the past is shown, with what was sent and received just before it. Lines say from where to
-    /// where, and what has come in stands where it came to.
+    /// A past moment is displayed, with the messages from just before it. Each message has a line from sender
+    /// to receiver, and a received message is drawn at its receiver.
     Paused,
-    /// Never, because the user wants it so: each message stands half-way.
+    /// The user prefers reduced motion, so each message is drawn at the midpoint of its path.
     Still,
 }
 
-/// The tree that the observed node's strategy has, if it follows from the member list.
+/// Returns the broadcast tree of the observed node's strategy, if it can be computed from the member list.
 pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
     BroadcastTree::of(&view.status.as_deref()?.tuning, zones::are_several(view))
 }
@@ -66,7 +67,8 @@ pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
     rows.binary_search_by(|row| row.id.cmp(id)).ok().map(|at| at as u32)
 }
 
-/// Green is who is known to have this very write. One that was restarted since may have lost it.
+/// Marks the members that are known to have the measured write. A member that has restarted since is marked
+/// as unknown, because it may have lost the write.
 pub(super) fn colour_by_write(rows: &mut [MemberRow], view: &View, measure: &Measure) {
     let holders = measure.holders();
     for row in rows {
@@ -79,10 +81,11 @@ pub(super) fn colour_by_write(rows: &mut [MemberRow], view: &View, measure: &Mea
     }
 }
 
-/// All but the zones, which rows do not tell.
+/// Builds the diagram's description of the cluster, except for the zones, which the rows do not contain.
 pub(super) fn cluster(rows: &[MemberRow], tree: Option<BroadcastTree>, measure: Option<&Measure>) -> Cluster {
     let observer = rows.iter().position(|row| row.is_self).map(|at| at as u32);
-    // Where the tree depends on who writes, that is the observer. Members that nobody can dial stand last.
+    // If the tree depends on the writer, use the observed node as its root. Members without an address
+    // come last.
     let first = observer.filter(|_| matches!(tree, Some(BroadcastTree::FromFirst { .. }))).unwrap_or(0);
     let (mut tree_order, mut last) = (Vec::new(), Vec::new());
     for at in (first..rows.len() as u32).chain(0..first) {
@@ -106,7 +109,7 @@ pub(super) fn cluster(rows: &[MemberRow], tree: Option<BroadcastTree>, measure: 
         tree,
         tree_order,
         parents: (0..).zip(rows).map(parent).collect(),
-        // Caption and legend stand outside of the canvas.
+        // The caption and legend are outside the canvas, so the layout can extend into the canvas margins.
         spare_px: 26.0,
         ..Cluster::default()
     }

@@ -1,4 +1,4 @@
-//! What is known of members beside words: in legends, tables and cards.
+//! Member status symbols with their labels, for legends, tables and the member panel.
 
 use crate::draw::{
     nodes::{State, WriteState},
@@ -8,7 +8,8 @@ use crate::draw::{
 use crate::live::model::knowledge::{Health, MemberRow};
 use yew::prelude::*;
 
-/// The healths that are in sight, who has the key if one is asked about, and more.
+/// Renders a legend with the health states for which `is_shown` is true, the states of the tracked key if
+/// `is_sought`, and the entries in `more`.
 pub(in crate::live) fn of_members(
     is_shown: &dyn Fn(Health) -> bool,
     is_sought: bool,
@@ -48,17 +49,17 @@ pub(super) fn of_lanes(from_all: bool, has_signs: bool) -> Html {
     legend("live-legend", &entries)
 }
 
-/// Whether a member has it, as shape and words.
+/// Renders whether a member has the tracked key, as a symbol and a label.
 pub(in crate::live) fn has_mark(has: WriteState) -> Html {
     html! { <span class="has-mark">{ mark_of(has) }<span class="health-word">{ has.words() }</span></span> }
 }
 
-/// The shape for it, as the picture has it.
+/// Renders the diagram's symbol for whether a member has the tracked key.
 fn mark_of(has: WriteState) -> Html {
     node_symbol(State::Alive, has)
 }
 
-/// A health as shape and word.
+/// Renders a member's health as a symbol and a label.
 pub(in crate::live) fn health_mark(health: Health) -> Html {
     html! {
         <span class="health">

@@ -1,4 +1,4 @@
-//! The members on canvases that move.
+//! The animated cluster diagram and its legend.
 
 pub(super) mod input;
 pub(super) mod legend;

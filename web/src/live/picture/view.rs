@@ -1,5 +1,6 @@
-//! The members on a canvas, in any view that is drawn. The canvas is one stop for the keyboard, and is mirrored in a list for
-//! screen readers. It is painted before a repaint of the display if something has changed or moves.
+//! The canvas component for all graphical views of the members. The canvas is a single tab stop, and contains
+//! a list of the members for screen readers. It is repainted on an animation frame only if something has
+//! changed or is moving.
 
 use super::input::{self, BEHIND_MS, InFlight, Motion, TRAVEL_MS, tree_of_strategy};
 use super::legend;
@@ -18,33 +19,35 @@ use crate::ui::Empty;
 use rumormill_core::NodeId;
 use yew::prelude::*;
 
-/// How far beside a member one may point, in pixels: a finger is wide.
+/// Maximum distance from a member at which a click or tap selects it, in pixels. It allows for the width of
+/// a finger.
 const REACH_PX: f32 = 14.0;
 
-/// Most messages on their way at once; more would be a fog.
+/// Maximum number of messages that are animated concurrently. More would obscure the diagram.
 const IN_FLIGHT_MAX: usize = 400;
 
-/// So much more is put together than is shown, in microseconds, since time goes on until the next event.
+/// Margin of events that the sequence diagram loads beyond its visible window, in microseconds, because the
+/// clock keeps running between updates.
 const SPARE_US: u64 = 3_000_000;
 
-/// For who wants stillness, time goes on in steps so long, in microseconds.
+/// With reduced motion, the sequence diagram advances in steps of this many microseconds.
 const STILL_STEP_US: u64 = 1_000_000;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct PictureProps {
     pub model: Model,
     pub view_kind: ViewKind,
-    /// Changes whenever the model has to be read again.
+    /// Counters that change whenever the model must be read again.
     pub revision: [u64; 3],
     pub selected: Option<NodeId>,
     pub on_select: Callback<Option<NodeId>>,
-    /// How much time the space-time diagram shows, and whether all members are asked for their messages.
+    /// Time window of the sequence diagram, in microseconds.
     pub window_us: u64,
     pub from_all: bool,
     pub inspected: Option<Message>,
     pub on_message: Callback<Option<Message>>,
     pub canvas: NodeRef,
-    /// Is Live in sight?
+    /// Whether Live is the visible section of the dashboard.
     pub active: bool,
     pub is_dark: bool,
 }
@@ -61,15 +64,16 @@ pub(in crate::live) enum Msg {
 pub(in crate::live) struct PictureView {
     painter: Painter,
     rows: Vec<MemberRow>,
-    /// The members in the picture: all, or those that have a lane. `selected` is an index into it.
+    /// The displayed members: all of them, or in the sequence diagram those with a lane. `selected` is an
+    /// index into this list.
     shown: Vec<NodeId>,
     selected: Option<u32>,
     figure: Figure,
     in_flight: Vec<InFlight>,
-    /// In the space-time view only.
+    /// The model of the sequence diagram, or `None` in any other view.
     lanes: Option<Lanes>,
     is_still: bool,
-    /// Does anything but the time differ from what was painted last?
+    /// Whether anything other than the time has changed since the last paint.
     is_changed: bool,
     painted_messages: usize,
     painted_us: u64,
@@ -167,7 +171,8 @@ impl PictureView {
             self.in_flight.clear();
         }
         self.rows = view.members.values().map(|member| knowledge::row(member, &view, now_ms)).collect();
-        // This view is about one write, the others are about a key.
+        // The propagation tree colours members by one write, whereas the other views colour them by the
+        // tracked key.
         if let Some(measure) =
             view.around.measured.as_ref().filter(|_| props.view_kind == ViewKind::Propagation)
         {
@@ -189,7 +194,8 @@ impl PictureView {
         }
         self.figure.update(props.view_kind, cluster, self.painter.size());
         if let Some(past_us) = props.model.past_us() {
-            // A past moment is the picture's zero, and the picture does not run behind it.
+            // For a past moment, animation time zero is that moment. Subtract `BEHIND_MS` to cancel the usual
+            // animation delay.
             self.in_flight.clear();
             for flash in flashes_before(&view, past_us, (TRAVEL_MS * 1_000.0) as u64) {
                 let at_ms = -(flash.before_us as f64) / 1_000.0 - BEHIND_MS;
@@ -211,7 +217,7 @@ impl PictureView {
     }
 
     fn select(&mut self, chosen: Option<u32>, props: &PictureProps) {
-        // The next key may come before the page has been painted with this choice.
+        // Update the selection locally, because the next key press may arrive before the parent re-renders.
         (self.selected, self.is_changed) = (chosen, true);
         props.on_select.emit(chosen.and_then(|at| self.shown.get(at as usize).cloned()));
     }
@@ -228,7 +234,7 @@ impl PictureView {
         }
     }
 
-    /// Moves the messages on. None if the picture stays as it is.
+    /// Advances the message animation, and returns the layers to paint, or `None` if nothing has changed.
     fn next_scene(&mut self, model: &Model) -> Option<Vec<Layer>> {
         let (mut motion, mut now) = (Motion::Paused, 0.0);
         if model.past_us().is_none() {
@@ -249,17 +255,19 @@ impl PictureView {
         })
     }
 
-    /// Moves the diagram's right end on. None if the picture stays as it is.
+    /// Advances the sequence diagram to the displayed time, and returns the layers to paint, or `None` if
+    /// nothing has changed.
     fn next_diagram(&mut self, props: &PictureProps) -> Option<Vec<Layer>> {
         let view = props.model.view.borrow();
         let now_us = props.model.past_us().unwrap_or_else(|| {
             let now_us = view.node_clock_us(clock_ms());
-            // What came in sooner or later than usual must not make time jump to and fro.
+            // Ignore small backward steps of the estimated node clock, which jitter in the updates' arrival
+            // times causes.
             let is_jump = now_us < self.painted_us && self.painted_us - now_us < SPARE_US;
             let now_us = if is_jump { self.painted_us } else { now_us };
             if self.is_still { now_us / STILL_STEP_US * STILL_STEP_US } else { now_us }
         });
-        // While nobody speaks nothing is known to go on.
+        // Stop scrolling while disconnected, because no new events are known.
         if !self.is_changed && (now_us == self.painted_us || !view.is_current()) {
             return None;
         }
@@ -280,7 +288,7 @@ impl PictureView {
         }
     }
 
-    /// A member for screen readers.
+    /// Describes a member for screen readers.
     fn describe(&self, at: u32, id: &NodeId) -> String {
         let mut words = vec![id.to_string()];
         if let Some(row) = input::index(&self.rows, id).map(|at| &self.rows[at as usize]) {
@@ -292,8 +300,8 @@ impl PictureView {
     }
 }
 
-/// Where a key leads: none if it leads nowhere, else the chosen place or none to take the choice back. So many members
-/// stand in a row.
+/// Returns the selection after a key press: `None` if the key has no effect, and `Some(None)` if it clears
+/// the selection. `stride` is the number of members per row.
 fn step(key: &str, selected: Option<u32>, count: u32, stride: u32) -> Option<Option<u32>> {
     let last = count.checked_sub(1)?;
     let to = match (key, selected) {
@@ -309,7 +317,7 @@ fn step(key: &str, selected: Option<u32>, count: u32, stride: u32) -> Option<Opt
     Some(Some(to))
 }
 
-/// What the view does not know, in words.
+/// Describes the limits of the sequence diagram's data.
 fn unknown_words(view: &View, lanes: &Lanes, from_all: bool) -> String {
     let Some(own) = view.node() else { return String::new() };
     let mut sentences = Vec::new();
