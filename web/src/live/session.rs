@@ -403,7 +403,7 @@ fn send(
     deadline_us: Option<u64>,
 ) -> bool {
     let request = TimedRequest { id, command, ttl_ms, deadline_us };
-    socket.send(&serde_json::to_string(&request).expect("a request is plain data"))
+    socket.send(&serde_json::to_string(&request).expect("serialising a request should not fail"))
 }
 
 /// Returns the time on the browser's monotonic clock, in whole milliseconds.
@@ -420,7 +420,8 @@ mod tests {
 
     #[test]
     fn a_connection_is_listed_as_lost_only_if_it_was() {
-        let wanted = || Happened::Wanted(NodeAddress::parse("h:1", PageOrigin::Plain).expect("an address"));
+        let wanted =
+            || Happened::Wanted(NodeAddress::parse("h:1", PageOrigin::Plain).expect("a valid address"));
         let check = |happened, now_ms, expected| {
             let mut session = Session::new(Callback::noop());
             for before in [wanted(), Happened::Opened, Happened::Heard] {

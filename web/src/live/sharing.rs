@@ -154,8 +154,8 @@ mod tests {
         view.apply(snapshot(1_000_000, status("a", 5), members_then), 1_000);
         let shown = Model::of(view, 3_500, 3_500_000);
         let table = members(&shown);
-        let of_b = table.lines().find(|line| line.starts_with("b,")).expect("it has a line");
-        assert!(of_b.ends_with(",2500"), "as old as its report was then: {of_b}");
+        let of_b = table.lines().find(|line| line.starts_with("b,")).expect("b should have a row");
+        assert!(of_b.ends_with(",2500"), "the report's age is relative to the displayed time: {of_b}");
         assert!(traffic(&shown).starts_with("second,"));
     }
 }

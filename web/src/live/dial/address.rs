@@ -318,7 +318,7 @@ mod tests {
         for typed in
             ["127.0.0.1", "http://example.org", "wss://example.org/p", "[::1]:9", "http://h:81/p/q", "h:80"]
         {
-            let address = NodeAddress::parse(typed, PageOrigin::Plain).expect("a good address");
+            let address = NodeAddress::parse(typed, PageOrigin::Plain).expect("a valid address");
             let label = address.label();
             assert_eq!(NodeAddress::parse(&label, PageOrigin::Plain), Ok(address), "{typed} gave {label}");
         }
@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn the_other_addresses_of_a_node_follow() {
         let address =
-            NodeAddress::parse("ws://127.0.0.1:7703/gossip", PageOrigin::Plain).expect("a good address");
+            NodeAddress::parse("ws://127.0.0.1:7703/gossip", PageOrigin::Plain).expect("a valid address");
         assert_eq!(address.status_url(), "http://127.0.0.1:7703/api/v1/status");
         assert_eq!(address.page_url(), "http://127.0.0.1:7703/");
         assert_eq!(address.label(), "127.0.0.1:7703");

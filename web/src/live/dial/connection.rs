@@ -287,7 +287,7 @@ mod tests {
     use crate::live::dial::address::PageOrigin;
 
     fn address() -> NodeAddress {
-        NodeAddress::parse("127.0.0.1:9100", PageOrigin::Plain).expect("a good address")
+        NodeAddress::parse("127.0.0.1:9100", PageOrigin::Plain).expect("a valid address")
     }
 
     fn wanted() -> Connection {
@@ -300,7 +300,7 @@ mod tests {
     fn live() -> Connection {
         let mut connection = wanted();
         assert_eq!(connection.handle(Happened::Opened, 0, 1_050), None);
-        assert!(!connection.is_live(), "a node that has said nothing is not live");
+        assert!(!connection.is_live(), "the connection is not live before the first message");
         assert_eq!(connection.handle(Happened::Heard, 0, 1_100), None);
         assert!(connection.is_live());
         connection
@@ -320,7 +320,11 @@ mod tests {
         assert_eq!(connection.handle(Happened::Tick, 0, 1_819), None);
         assert_eq!(connection.handle(Happened::Tick, 0, 1_820), Some(Todo::Dial(address())));
         assert_eq!(connection.phase(), &Phase::Connecting { attempt: 2, since_ms: 1_820, is_open: false });
-        assert_eq!(connection.trouble(), Some(&Trouble::Refused), "the reason stays until the node speaks");
+        assert_eq!(
+            connection.trouble(),
+            Some(&Trouble::Refused),
+            "the failure is kept until the node sends a message"
+        );
     }
 
     #[test]
@@ -338,7 +342,7 @@ mod tests {
         assert!(matches!(connection.trouble(), Some(Trouble::Gone { code: 1006, .. })));
         assert!(connection.retry_in_ms(2_000).is_some_and(|wait| wait <= 1_200));
         assert_eq!(connection.handle(Happened::Now, 0, 2_001), Some(Todo::Dial(address())));
-        assert_eq!(connection.handle(Happened::Now, 0, 2_002), None, "one try at a time");
+        assert_eq!(connection.handle(Happened::Now, 0, 2_002), None, "only one attempt runs at a time");
         connection.handle(Happened::Heard, 0, 2_100);
         assert_eq!((connection.trouble(), connection.is_live()), (None, true));
     }
@@ -368,13 +372,17 @@ mod tests {
         let mut connection = live();
         assert_eq!(connection.handle(Happened::Missed(698_000), 0, 700_000), None);
         assert_eq!((connection.is_live(), connection.late_ms(700_100)), (true, None));
-        assert_eq!(connection.late_ms(702_100), Some(3_000), "what the page saw counts");
+        assert_eq!(connection.late_ms(702_100), Some(3_000), "time outside the suspension still counts");
         assert_eq!(connection.handle(Happened::Tick, 0, 709_099), None);
-        assert_eq!(connection.handle(Happened::Tick, 0, 709_100), Some(Todo::HangUp), "now it is silent");
+        assert_eq!(
+            connection.handle(Happened::Tick, 0, 709_100),
+            Some(Todo::HangUp),
+            "the connection times out"
+        );
         assert_eq!(
             connection.handle(Happened::Missed(100), 0, 709_200),
             None,
-            "a busy page waits as it was told"
+            "a short suspension does not skip the backoff"
         );
         assert_eq!(connection.handle(Happened::Missed(ASLEEP_MS), 0, 709_201), Some(Todo::Dial(address())));
         connection.handle(Happened::Ended, 0, 709_202);
@@ -415,12 +423,16 @@ mod tests {
             assert_eq!(connection.handle(happened, 0, 90_000), None);
             assert_eq!(connection, ended);
         }
-        assert_eq!(connection.handle(Happened::Now, 0, 3_000), Some(Todo::Dial(address())), "and back again");
+        assert_eq!(
+            connection.handle(Happened::Now, 0, 3_000),
+            Some(Todo::Dial(address())),
+            "the user can reconnect"
+        );
     }
 
     #[test]
     fn a_new_address_replaces_the_old_one_at_any_time() {
-        let other = NodeAddress::parse("127.0.0.1:9101", PageOrigin::Plain).expect("a good address");
+        let other = NodeAddress::parse("127.0.0.1:9101", PageOrigin::Plain).expect("a valid address");
         let mut connection = live();
         assert_eq!(
             connection.handle(Happened::Wanted(other.clone()), 0, 2_000),

@@ -78,7 +78,7 @@ mod tests {
             let next = fallback.on_silence(&members[0], members.iter(), 0, now_ms);
             next.map(|id| id.as_str().to_owned())
         };
-        assert_eq!([0, 9_000].map(&mut at), [None, None], "nobody has ever spoken there");
+        assert_eq!([0, 9_000].map(&mut at), [None, None], "there is no failover before the first response");
         assert_eq!(fallback.on_word(&members[0]), None);
         let mut at = |now_ms| {
             let next = fallback.on_silence(&members[0], members.iter(), 0, now_ms);
@@ -86,8 +86,8 @@ mod tests {
         };
         let tried = [10_000, 12_999, 13_000, 15_000, 16_000, 19_000, 22_000].map(&mut at);
         assert_eq!(tried.map(|it| it.unwrap_or_default()), ["", "", "b", "", "c", "", "a"]);
-        assert_eq!(fallback.on_word(&members[2]).as_ref(), Some(&members[0]), "c speaks in its place");
-        assert_eq!(fallback.on_word(&members[2]), None, "once");
+        assert_eq!(fallback.on_word(&members[2]).as_ref(), Some(&members[0]), "c replaces a");
+        assert_eq!(fallback.on_word(&members[2]), None, "the failover is reported only once");
     }
 
     #[test]

@@ -35,11 +35,11 @@ mod tests {
         let mut clock = Clock::default();
         let mut at = |ms: f64| clock.at(ms).as_micros();
         assert_eq!(at(5_000.0), 5_000_000);
-        assert_eq!(at(4_500.0), 5_000_000, "a small step back is waited for");
+        assert_eq!(at(4_500.0), 5_000_000, "a small backward jump is waited out");
         assert_eq!(at(5_001.0), 5_001_000);
-        assert_eq!(at(1_000.0), 5_001_000, "a great one is not");
+        assert_eq!(at(1_000.0), 5_001_000, "a large backward jump adds an offset");
         assert_eq!(at(1_250.0), 5_251_000);
-        assert_eq!(at(90_000.0), 94_001_000, "a tab that slept wakes up later");
+        assert_eq!(at(90_000.0), 94_001_000, "a forward jump is followed");
         assert_eq!(at(f64::NAN), 94_001_000);
     }
 }

@@ -225,7 +225,7 @@ impl Machine {
     }
 
     fn tell(&mut self, report: &Report) {
-        let bytes = postcard::to_allocvec(report).expect("a report is plain data");
+        let bytes = postcard::to_allocvec(report).expect("serialising a report should not fail");
         self.todo.push_back(Todo::Tell(bytes));
     }
 }

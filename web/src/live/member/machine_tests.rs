@@ -137,7 +137,7 @@ impl Pair {
             Report::Standing(standing) => Some(standing),
             _ => None,
         });
-        last.expect("it has told how it stands")
+        last.expect("the member should have reported its status")
     }
 
     fn status(&self, name: &str) -> Option<Status> {
@@ -174,7 +174,7 @@ fn a_tab_joins_writes_and_is_read_elsewhere() {
     assert_eq!(pair.standing().store, pair.node.state().version().hash.0);
     pair.order(write(4, "color", Change::Set("1".to_owned(), Some(2_000))));
     pair.pass(4);
-    assert!(pair.node.state().register(&key("color")).is_none(), "it has expired");
+    assert!(pair.node.state().register(&key("color")).is_none(), "the value has expired");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn what_cannot_be_written_is_refused_and_the_member_goes_on() {
     };
     let write = |id, key: &str, change| Order::Write { id, key: key.to_owned(), change };
     pair.order(write(1, "k", Change::Increment(1)));
-    assert!(refused(&pair, 1), "no member yet");
+    assert!(refused(&pair, 1), "a write before joining is rejected");
     pair.join("c", "tab-1");
     pair.order(write(2, "", Change::Increment(1)));
     pair.order(write(3, "k", Change::Set("{".to_owned(), None)));
@@ -215,9 +215,9 @@ fn a_tab_that_leaves_or_is_closed_has_left_and_can_come_back() {
     pair.pass(2);
     pair.close_tab();
     pair.settle();
-    assert_eq!(pair.status("tab-1"), Some(Status::Suspect), "noticed at once");
+    assert_eq!(pair.status("tab-1"), Some(Status::Suspect), "the closed link is noticed immediately");
     pair.pass(60);
-    assert_eq!(pair.status("tab-1"), Some(Status::Left), "nobody waits for a page that is closed");
+    assert_eq!(pair.status("tab-1"), Some(Status::Left), "a closed tab is marked as left rather than down");
     // Reloading the page rejoins with the same name and a newer generation.
     pair.join("c", "tab-1");
     pair.pass(3);

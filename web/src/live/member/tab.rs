@@ -210,7 +210,7 @@ impl Tab {
 
     fn order(&self, order: &Order) -> bool {
         let Some(worker) = &self.worker else { return false };
-        worker.send(&postcard::to_allocvec(order).expect("an order is plain data"));
+        worker.send(&postcard::to_allocvec(order).expect("serialising a command should not fail"));
         true
     }
 }

@@ -30,14 +30,18 @@ fn asks(requests: &[Request]) -> Vec<(&str, PeerQuery)> {
 fn only_what_is_in_sight_is_asked_and_not_too_often() {
     let (view, mut around) = (view(), Around::default());
     assert_eq!(asks(&around.due(&view, Wants::default(), 1_000)), [("a", PeerQuery::Services)]);
-    assert!(around.due(&view, Wants::default(), 2_500).is_empty(), "it has not been answered");
+    assert!(around.due(&view, Wants::default(), 2_500).is_empty(), "a pending query is not repeated");
     let wants = Wants { beliefs: true, events: true, ..Wants::default() };
     let due = around.due(&view, wants, 3_000);
     let (members, trace) = (PeerQuery::Members, PeerQuery::Trace { after_us: 7_000_000 });
     assert_eq!(asks(&due), [("a", members.clone()), ("b", trace), ("b", members)]);
     assert!(around.due(&view, wants, 3_100).is_empty());
     let again = around.due(&view, wants, 1_000 + PATIENCE_MS);
-    assert_eq!(asks(&again), [("a", PeerQuery::Services)], "one that never came");
+    assert_eq!(
+        asks(&again),
+        [("a", PeerQuery::Services)],
+        "an unanswered query is retried after the timeout"
+    );
 }
 
 #[test]
@@ -59,15 +63,21 @@ fn answers_find_their_place_and_failures_keep_what_was_known() {
     };
     let shown = answered(serde_json::to_value([&record]).unwrap());
     let told = around.answer(ids[2], shown, 1_200);
-    assert_eq!((told.records, told.is_here), (vec![record], false), "its own clock");
+    assert_eq!((told.records, told.is_here), (vec![record], false), "timestamps stay on the member's clock");
     let due = around.due(&view, wants, 4_000);
-    assert!(asks(&due).contains(&("b", PeerQuery::Trace { after_us: 9_000_000 })), "it goes on from there");
+    assert!(
+        asks(&due).contains(&("b", PeerQuery::Trace { after_us: 9_000_000 })),
+        "the next query resumes after the last record"
+    );
     let beliefs =
         due.iter().find(|request| asks(&[(*request).clone()])[0] == ("a", PeerQuery::Members)).unwrap();
     around.answer(beliefs.id, Reply::Refused("too slow".to_owned()), 4_100);
     let belief = &around.beliefs[&id("a")];
     assert_eq!((belief.of.len(), belief.error.as_deref()), (1, Some("too slow")));
-    assert!(around.answer(ids[0], answered(Value::Null), 5_000).records.is_empty(), "answered already");
+    assert!(
+        around.answer(ids[0], answered(Value::Null), 5_000).records.is_empty(),
+        "a duplicate response is ignored"
+    );
 }
 
 #[test]
@@ -100,7 +110,10 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
     assert!(!around.written(1, &Reply::Refused("no".to_owned()), &view.members));
     assert!(around.measured.is_none());
     around.prepare(&write(2, 2), &id("a"), 4_100_000, 1_100);
-    assert!(!around.written(1, &Reply::Gone { changed: true }, &view.members), "an older one");
+    assert!(
+        !around.written(1, &Reply::Gone { changed: true }, &view.members),
+        "a response to an older write is ignored"
+    );
     assert!(around.written(2, &Reply::Gone { changed: true }, &view.members));
     // After a switch to another node, the measurement stays readable. Polling stops, because the new node has
     // a different clock.
@@ -117,7 +130,7 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
     assert_eq!(asks(&due), [("b", arrival(4_100_500))]);
     let told = json!({ "at_us": 4_101_500, "from": "a", "ahead_us": 0, "within_us": 9 });
     around.answer(due[0].id, answered(told), 1_500);
-    let measure = around.measured.as_ref().expect("it is followed");
+    let measure = around.measured.as_ref().expect("the write should be measured");
     assert_eq!((measure.after(), measure.informed()), (vec![1_000], (2, 2)));
 }
 
@@ -132,7 +145,7 @@ fn members_are_asked_what_they_read_under_the_key_in_question() {
     let told = answered(json!({ "register": "" }));
     around.answer(due[1].id, told, 1_100);
     view.around = around;
-    let sought = view.around.sought.clone().expect("it was asked for");
+    let sought = view.around.sought.clone().expect("the key should be tracked");
     assert_eq!(sought.has(&view, &view.members[&id("b")]), WriteState::Has);
     assert!(view.around.seek(None) && view.around.sought.is_none());
 }
@@ -148,16 +161,23 @@ fn a_node_that_is_too_old_is_not_asked_again_who_has_what() {
             .then(|| due[1].id)
     };
     let due = around.due(&view, Wants::default(), 1_000);
-    let id = is_asked(&due).expect("it is asked");
+    let id = is_asked(&due).expect("a versions query should be due");
     around.answer(id, Reply::Refused("not a request: unknown variant `versions`".to_owned()), 1_100);
     assert_eq!(is_asked(&around.due(&view, Wants::default(), 9_000)), None);
     around.seek(Some("l"));
-    assert_eq!(is_asked(&around.due(&view, Wants::default(), 10_000)), None, "about another key neither");
+    assert_eq!(
+        is_asked(&around.due(&view, Wants::default(), 10_000)),
+        None,
+        "other keys are not queried either"
+    );
     view.around = around.kept();
-    let sought = view.around.sought.clone().expect("it was asked for");
+    let sought = view.around.sought.clone().expect("the key should be tracked");
     assert!(sought.words(&view).contains("a is too old to ask b"), "{}", sought.words(&view));
     around.interrupt();
-    assert!(is_asked(&around.due(&view, Wants::default(), 19_000)).is_some(), "it may be another one by now");
+    assert!(
+        is_asked(&around.due(&view, Wants::default(), 19_000)).is_some(),
+        "the node may have been upgraded before the reconnect"
+    );
 }
 
 #[test]
@@ -166,7 +186,9 @@ fn what_members_say_to_each_other_is_told_on_one_clock() {
     let wants = Wants { events: true, talk: true, ..Wants::default() };
     let asked_of_b = |around: &mut Around, now_ms| {
         let due = around.due(&view, wants, now_ms);
-        due.into_iter().find(|request| asks(std::slice::from_ref(request))[0].0 == "b").expect("it is asked")
+        due.into_iter()
+            .find(|request| asks(std::slice::from_ref(request))[0].0 == "b")
+            .expect("a query to b should be due")
     };
     let view_kind = |request: &Request| asks(std::slice::from_ref(request))[0].1.clone();
     let asked = asked_of_b(&mut around, 1_000);
@@ -178,10 +200,18 @@ fn what_members_say_to_each_other_is_told_on_one_clock() {
     let told = around.answer(asked.id, answered(serde_json::to_value(past).unwrap()), 1_100);
     assert_eq!((told.records[0].at.as_micros(), told.is_here), (8_000_000, true));
     let asked = asked_of_b(&mut around, 4_000);
-    assert_eq!(view_kind(&asked), PeerQuery::Recent { after_us: 9_000_000 }, "on its own clock");
+    assert_eq!(
+        view_kind(&asked),
+        PeerQuery::Recent { after_us: 9_000_000 },
+        "the query uses the member's clock"
+    );
     around.answer(asked.id, Reply::Refused("not a request: unknown variant".to_owned()), 4_100);
     let asked = asked_of_b(&mut around, 8_000);
-    assert_eq!(view_kind(&asked), PeerQuery::Trace { after_us: 9_000_000 }, "the node is older");
+    assert_eq!(
+        view_kind(&asked),
+        PeerQuery::Trace { after_us: 9_000_000 },
+        "an older node is queried without messages"
+    );
 }
 
 #[test]
@@ -193,7 +223,7 @@ fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
         let asked = due
             .into_iter()
             .find(|request| asks(std::slice::from_ref(request))[0].0 == "b")
-            .expect("it is asked");
+            .expect("a query to b should be due");
         let record = |event| TraceRecord { at: Instant::from_micros(now_ms), node: Some(id("b")), event };
         let records: Vec<_> = events.into_iter().map(record).collect();
         let told = match talk {
@@ -207,20 +237,32 @@ fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
     };
     let one = || vec![TraceEvent::Node(Event::Round { number: 1 })];
     let many = || vec![TraceEvent::Node(Event::Round { number: 1 }); QUERY_RECORDS_MAX];
-    assert_eq!(tell(true, 1_000, one()), (None, false), "nobody may have asked before");
+    assert_eq!(
+        tell(true, 1_000, one()),
+        (None, false),
+        "messages may not have been recorded before the first query"
+    );
     assert_eq!(tell(true, 3_000, one()), (Some(1), false));
-    assert_eq!(tell(true, 12_900, one()), (Some(1), false), "just in time");
-    assert_eq!(tell(true, 23_000, one()), (None, false), "it was not asked for too long");
+    assert_eq!(tell(true, 12_900, one()), (Some(1), false), "polled just before recording stops");
+    assert_eq!(tell(true, 23_000, one()), (None, false), "recording stopped between the polls");
     assert_eq!(tell(true, 25_000, one()), (Some(2), false));
-    assert_eq!(tell(true, 27_000, many()), (Some(3), true), "the oldest are left out");
+    assert_eq!(tell(true, 27_000, many()), (Some(3), true), "the response was truncated");
     assert_eq!(tell(true, 29_000, one()), (Some(3), false));
-    assert_eq!(tell(false, 31_000, one()), (None, false), "without messages");
+    assert_eq!(tell(false, 31_000, one()), (None, false), "the query excludes messages");
     assert_eq!(tell(false, 33_000, many()), (None, true));
-    assert_eq!(tell(true, 33_000, one()), (None, false), "those until now were passed over");
+    assert_eq!(tell(true, 33_000, one()), (None, false), "earlier messages were skipped");
     assert_eq!(tell(true, 35_000, one()), (Some(4), false));
-    assert_eq!(tell(true, 37_000, vec![TraceEvent::Skipped(9)]), (Some(5), false), "it has forgotten some");
+    assert_eq!(
+        tell(true, 37_000, vec![TraceEvent::Skipped(9)]),
+        (Some(5), false),
+        "the member discarded some records"
+    );
     let started = vec![TraceEvent::Started { generation: rumormill_core::Generation(2) }];
-    assert_eq!(tell(true, 39_000, started), (None, false), "another life notes nothing before it is asked");
+    assert_eq!(
+        tell(true, 39_000, started),
+        (None, false),
+        "a restarted member records no messages until it is queried"
+    );
 }
 
 #[test]

@@ -212,7 +212,7 @@ mod tests {
     fn the_page_warns_for_as_long_as_the_observed_node_lacks_writes_of_one_that_is_gone() {
         let view = &mut written();
         go_on_through(view, "b", Status::Down, 1_000);
-        assert!(warnings(view, 1, 1_000).is_empty(), "they may be under way");
+        assert!(warnings(view, 1, 1_000).is_empty(), "the writes may still be in transit");
         let said = warnings(view, 1, 4_000).concat();
         assert!(
             said.starts_with(
@@ -221,9 +221,13 @@ mod tests {
             "{said}"
         );
         Rc::make_mut(&mut view.entries).remove(&("old".to_owned(), Kind::Register));
-        assert_eq!(warnings(view, 1, 5_000).concat(), said, "somebody else has deleted that");
+        assert_eq!(
+            warnings(view, 1, 5_000).concat(),
+            said,
+            "an unrelated delete does not change the warning"
+        );
         go_on_through(view, "c", Status::Down, 5_000);
-        assert!(view.around.at_risk.warnings(view).is_empty(), "c has not been asked");
+        assert!(view.around.at_risk.warnings(view).is_empty(), "c has not been queried yet");
         Rc::make_mut(&mut view.entries).remove(&("old".to_owned(), Kind::Register));
         warnings(view, 2, 9_000);
         assert_eq!(warnings(view, 2, 12_000).concat(), said.replacen('b', "c", 1));
@@ -257,8 +261,8 @@ mod tests {
         let writes = Writes { made: 5, last, lacked_ms: Some(0), ..Writes::default() };
         let mut at_risk = AtRisk { runs: Map::from_iter([(run, writes)]) };
         at_risk.compare(&entries(&[]), PATIENCE_MS);
-        let writes = at_risk.runs.values().next().expect("it is still lacked");
-        let changed = writes.changed.as_ref().expect("it is overdue");
+        let writes = at_risk.runs.values().next().expect("the writes should still be tracked");
+        let changed = writes.changed.as_ref().expect("the writes should be overdue");
         assert!(writes.last_shown(changed, &entries(&[])).ends_with("more that differs"));
         assert_eq!(writes.last_shown(changed, &entries(&["b", "c", "d", "e"])), "0 under “lost”");
     }

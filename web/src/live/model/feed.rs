@@ -260,7 +260,7 @@ mod tests {
         assert_eq!(pace.flood(), None);
         pace.count(5_000, 90_000);
         pace.count(0, 99_000);
-        assert_eq!(pace.flood(), None, "there was a silence");
+        assert_eq!(pace.flood(), None, "the rate resets after a long pause");
     }
 
     #[test]
@@ -282,7 +282,7 @@ mod tests {
     fn breaks_are_told_once_and_pass_every_filter() {
         let mut feed = Feed::default();
         feed.interrupt();
-        assert_eq!((feed.count(), feed.has_forgotten()), (0, false), "nothing was there to be broken");
+        assert_eq!((feed.count(), feed.has_forgotten()), (0, false), "an empty feed gets no gap marker");
         feed.add(vec![round(1)], 5);
         feed.interrupt();
         feed.interrupt();
@@ -295,7 +295,7 @@ mod tests {
     fn a_filter_picks_by_group_and_by_words() {
         let mut feed = Feed::default();
         feed.add(vec![round(7), round(8)], 0);
-        assert_eq!(feed.newest(&[], &Filter::default(), 10).len(), 0, "rounds are off at first");
+        assert_eq!(feed.newest(&[], &Filter::default(), 10).len(), 0, "rounds are hidden by default");
         assert_eq!(feed.newest(&[], &filter(&Topic::ALL, " ROUND 7 "), 10).len(), 1);
         assert_eq!(feed.newest(&[], &filter(&[Topic::Change], ""), 10).len(), 0);
     }

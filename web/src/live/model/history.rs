@@ -324,16 +324,16 @@ mod tests {
             tell(&mut view, &mut history, at_us, ServerMessage::Trace { records: vec![round], dropped: 0 });
         }
         let health = |at_us| {
-            let (view, _) = history.at(at_us).expect("it is kept");
+            let (view, _) = history.at(at_us).expect("the snapshot should be retained");
             view.members[&id("b")].view.status
         };
         assert_eq!([health(9 * S + 999_999), health(10 * S)], [Status::Alive, Status::Down]);
-        let (past, now_ms) = history.at(12 * S + 700_000).expect("it is kept");
+        let (past, now_ms) = history.at(12 * S + 700_000).expect("the snapshot should be retained");
         assert_eq!(now_ms, 12_700);
         assert_eq!(past.node_clock_us(now_ms), 12 * S + 700_000);
-        assert_eq!(past.feed.count(), 11, "up to its round");
+        assert_eq!(past.feed.count(), 11, "the feed ends with the round at that time");
         assert!(past.rates.current().is_some_and(|rates| rates.sent_messages.round() as u64 == 10));
-        assert_eq!(view.feed.count() - past.feed.count(), 8, "so many are behind");
+        assert_eq!(view.feed.count() - past.feed.count(), 8, "the later events are excluded");
     }
 
     #[test]
@@ -351,7 +351,7 @@ mod tests {
         assert_eq!(step(4 * S, Step::BackEvent), Some(3 * S));
         assert_eq!(step(3 * S, Step::BackEvent), Some(2 * S + 7));
         assert_eq!(step(3 * S, Step::BackRound), Some(2 * S));
-        assert_eq!(step(2 * S, Step::BackRound), Some(S), "as far back as is known");
+        assert_eq!(step(2 * S, Step::BackRound), Some(S), "stepping back stops at the oldest snapshot");
         assert_eq!(step(S, Step::BackRound), None);
         assert_eq!([step(2 * S, Step::Event), step(2 * S, Step::Round)], [Some(2 * S + 7), Some(3 * S)]);
         assert_eq!([step(9 * S, Step::Start), step(9 * S, Step::Event)], [Some(S), None]);
@@ -373,10 +373,18 @@ mod tests {
         view.feed.add_account(account(vec![down(3 * S + 9, "e")], true));
         history.note(&view);
         let marks: Vec<_> = history.marks().cloned().collect();
-        assert_eq!(marks, [(2 * S - 9, Mark::DownWithOthers(id("c")))], "c, d and e went down together");
-        assert_eq!(history.step(2 * S + 9, Step::Event), Some(3 * S), "no further than now");
+        assert_eq!(marks, [(2 * S - 9, Mark::DownWithOthers(id("c")))], "c, d and e share one mark");
+        assert_eq!(
+            history.step(2 * S + 9, Step::Event),
+            Some(3 * S),
+            "a future timestamp is clamped to the present"
+        );
         assert_eq!(history.step(3 * S, Step::Event), None);
-        assert_eq!(history.step(2 * S - 9, Step::BackEvent), Some(S), "as far back as is known");
+        assert_eq!(
+            history.step(2 * S - 9, Step::BackEvent),
+            Some(S),
+            "stepping back stops at the oldest snapshot"
+        );
         assert_eq!(history.at(2 * S + 9).map(|(past, _)| past.feed.count()), Some(4));
     }
 
@@ -412,10 +420,10 @@ mod tests {
         for second in 4..12 {
             tell(&mut view, &mut history, second * S, flood(second, 2_000));
         }
-        let (past, _) = history.at(3 * S).expect("it is kept");
+        let (past, _) = history.at(3 * S).expect("the snapshot should be retained");
         assert_eq!((past.feed.lines().count(), past.feed.count()), (0, 1_999));
-        assert_eq!(view.feed.count() - past.feed.count(), 16_000, "so many are behind");
-        assert!(past.feed.has_forgotten(), "they were watched, and are not kept");
+        assert_eq!(view.feed.count() - past.feed.count(), 16_000, "the later events are excluded");
+        assert!(past.feed.has_forgotten(), "the lines are reported as evicted");
     }
 
     #[test]
@@ -431,11 +439,19 @@ mod tests {
             (history.cells, history.moments.len())
         };
         let (first, _) = tell(2, &of, &linked);
-        assert_eq!((first > 1_000, tell(3, &of, &linked)), (true, (first + 1, 3)), "said again");
-        assert_eq!(tell(4, &Rc::new((*of).clone()), &linked), (first + 602, 4), "its links are the same");
+        assert_eq!(
+            (first > 1_000, tell(3, &of, &linked)),
+            (true, (first + 1, 3)),
+            "an unchanged response adds no cells"
+        );
+        assert_eq!(
+            tell(4, &Rc::new((*of).clone()), &linked),
+            (first + 602, 4),
+            "the unchanged links are not counted again"
+        );
         for second in 5..500 {
             let (cells, moments) = tell(second, &Rc::new((*of).clone()), &Rc::new((*linked).clone()));
-            assert!(cells <= CELLS_MAX && moments <= 70, "{cells} in {moments}");
+            assert!(cells <= CELLS_MAX && moments <= 70, "{cells} cells in {moments} snapshots");
         }
     }
 
@@ -454,16 +470,23 @@ mod tests {
         view.interrupt();
         history.note(&view);
         let newest = |history: &History| history.in_sync().last();
-        assert_eq!(newest(&history), Some((3 * S, None)), "nobody speaks");
+        assert_eq!(newest(&history), Some((3 * S, None)), "the fraction is unknown while disconnected");
         tell(&mut view, &mut history, 9 * S, snapshot(9 * S, sending(9 * S), vec![own("a")]));
-        assert_eq!(history.marks().count(), 1, "the same twice");
+        assert_eq!(history.marks().count(), 1, "duplicate events share one mark");
         assert_eq!(newest(&history), Some((9 * S, Some(1.0))));
-        let (past, _) = history.at(5 * S).expect("it is kept");
-        assert!(!past.is_current(), "nobody spoke then");
+        let (past, _) = history.at(5 * S).expect("the snapshot should be retained");
+        assert!(!past.is_current(), "the dashboard was disconnected at that time");
         tell(&mut view, &mut history, 10 * S, snapshot(77 * S, status("b", 1), vec![own("b")]));
-        assert_eq!((history.first_us(), history.marks().count()), (Some(S), 1), "the past stays");
+        assert_eq!(
+            (history.first_us(), history.marks().count()),
+            (Some(S), 1),
+            "a failover keeps the history"
+        );
         tell(&mut view, &mut history, 11 * S, snapshot(70 * S, status("c", 1), vec![own("c")]));
-        assert!(history.in_sync().map(|(at_us, _)| at_us).is_sorted(), "though its clock is behind");
+        assert!(
+            history.in_sync().map(|(at_us, _)| at_us).is_sorted(),
+            "snapshots stay ordered if the new node's clock is behind"
+        );
         let other = StatusView { cluster: "another".into(), ..status("d", 1) };
         tell(&mut view, &mut history, 12 * S, snapshot(80 * S, other, vec![own("d")]));
         assert_eq!(history.first_us(), Some(80 * S));

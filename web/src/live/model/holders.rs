@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(
             ["c", "d"].map(|name| has(&sought, name)),
             [WriteState::Has, WriteState::Unknown],
-            "d told too early"
+            "d responded before the key changed"
         );
         sought.take(id("d"), Ok(Versions::new()), 3_000);
         assert_eq!(has(&sought, "d"), WriteState::Lacks);
@@ -285,7 +285,7 @@ mod tests {
         assert_eq!(
             sought.has(&view, &view.members[&id("b")]),
             WriteState::Unknown,
-            "its store is another now"
+            "the store hashes no longer match"
         );
     }
 
@@ -319,7 +319,7 @@ mod tests {
         let mut view = view();
         view.around.seek(Some("k"));
         let take = |view: &mut View, versions, now_ms| {
-            let sought = view.around.sought.as_mut().expect("it is sought");
+            let sought = view.around.sought.as_mut().expect("the key should be tracked");
             Rc::make_mut(sought).take(id("d"), versions, now_ms);
         };
         let has =
@@ -329,7 +329,7 @@ mod tests {
         without(&mut view, 4_000);
         assert_eq!(has(&view), Some(WriteState::Unknown));
         take(&mut view, read("v1"), 4_500);
-        assert_eq!(has(&view), Some(WriteState::Has), "it has not heard of the delete");
+        assert_eq!(has(&view), Some(WriteState::Has), "the member has not received the delete");
         take(&mut view, Ok(Versions::new()), 5_500);
         assert_eq!(has(&view), Some(WriteState::Lacks));
         view.apply(snapshot(9, status("a", 7), vec![]), 9_000);
@@ -337,7 +337,7 @@ mod tests {
         assert_eq!(
             has(&view),
             Some(WriteState::Unknown),
-            "it may have been written anew while nobody watched"
+            "the key may have been written while the dashboard was disconnected"
         );
     }
 }

@@ -324,7 +324,7 @@ mod tests {
         assert_eq!(known(&view, "b"), Knowledge::InSync);
         assert_eq!(known(&view, "c"), Knowledge::Behind(2));
         assert_eq!(known(&view, "d"), Knowledge::Unknown);
-        assert_eq!(known(&view, "e"), Knowledge::Outdated, "it was heard before the newest write came here");
+        assert_eq!(known(&view, "e"), Knowledge::Outdated, "the report predates the latest write");
         view.apply(update(10_100_000, status("a", 4), vec![]), 1_100);
         assert_eq!(known(&view, "b"), Knowledge::Ahead(1));
         let mut other = status("a", 5);
@@ -345,7 +345,11 @@ mod tests {
         assert_eq!(at(&view, 1_700).health, Health::Silent);
         assert_eq!(at(&view, 1_700).report_age_ms, Some(1_200));
         view.interrupt();
-        assert_eq!(at(&view, 9_000).unanswered_ms, Some(400), "nobody knows how it went on");
+        assert_eq!(
+            at(&view, 9_000).unanswered_ms,
+            Some(400),
+            "the waiting time is frozen while disconnected"
+        );
         assert_eq!(at(&view, 9_000).report_age_ms, Some(8_500));
     }
 

@@ -429,11 +429,11 @@ mod tests {
         let both = talks(vec![sent("a", "b", 7, 5 * S), came("b", "a", 7, 5 * S + 400)]);
         assert_eq!(both, [(0, 1, Some(5 * S), Some(5 * S + 400), false)]);
         let skewed = talks(vec![sent("a", "b", 7, 5 * S), came("b", "a", 7, 5 * S - 90)]);
-        assert_eq!(skewed, [(0, 1, Some(5 * S), Some(5 * S - 90), false)], "clocks may be off by that");
+        assert_eq!(skewed, [(0, 1, Some(5 * S), Some(5 * S - 90), false)], "a small clock skew is tolerated");
         let apart = talks(vec![sent("a", "b", 7, 5 * S), came("b", "a", 7, 50 * S)]);
-        assert_eq!(apart.len(), 2, "another life of the sender");
+        assert_eq!(apart.len(), 2, "a restarted sender reuses message numbers");
         let greetings = talks(vec![sent("a", "b", 0, 5 * S), came("b", "a", 0, 5 * S + 9)]);
-        assert_eq!(greetings.len(), 2, "greetings have no number");
+        assert_eq!(greetings.len(), 2, "handshake messages have no number to pair by");
     }
 
     #[test]
@@ -441,8 +441,13 @@ mod tests {
         assert_eq!(talks(vec![sent("a", "b", 7, 5 * S)]), [(0, 1, Some(5 * S), None, false)]);
         assert_eq!(talks(vec![came("a", "c", 7, 5 * S)]), [(2, 0, None, Some(5 * S), false)]);
         let noted = vec![came("b", "c", 1, 4 * S), sent("a", "b", 7, 5 * S), came("b", "c", 2, 7 * S)];
-        let missing = talks(noted).into_iter().find(|talk| talk.0 == 0).expect("it is there");
-        assert_eq!(missing, (0, 1, Some(5 * S), None, true), "b noted messages then, and not this one");
+        let missing =
+            talks(noted).into_iter().find(|talk| talk.0 == 0).expect("the message from a should exist");
+        assert_eq!(
+            missing,
+            (0, 1, Some(5 * S), None, true),
+            "b was recording messages and did not record this one"
+        );
     }
 
     #[test]
@@ -457,12 +462,18 @@ mod tests {
         };
         let nothing = |_: &mut View| {};
         assert!(is_missing(nothing, [Some(1), Some(1)]));
-        assert!(!is_missing(nothing, [Some(1), Some(2)]), "it told of two stretches");
-        assert!(!is_missing(nothing, [None, None]), "its messages were passed over");
+        assert!(!is_missing(nothing, [Some(1), Some(2)]), "the records are in different gapless intervals");
+        assert!(!is_missing(nothing, [None, None]), "the receiver's messages were skipped");
         assert!(!is_missing(View::interrupt, [Some(1), Some(1)]), "the connection was lost");
-        assert!(!is_missing(|view| view.feed.through(id("c")), [Some(1), Some(1)]), "another node");
+        assert!(
+            !is_missing(|view| view.feed.through(id("c")), [Some(1), Some(1)]),
+            "the observed node changed"
+        );
         let drop = |view: &mut View| view.feed.add(vec![], 3);
-        assert!(is_missing(drop, [Some(1), Some(1)]), "the observed node dropped its own, not those of b");
+        assert!(
+            is_missing(drop, [Some(1), Some(1)]),
+            "records dropped by the observed node do not affect b's lane"
+        );
     }
 
     #[test]
@@ -494,7 +505,11 @@ mod tests {
         );
         let row = crate::live::model::knowledge::row(&view.members[&id("a")], &view, 0);
         let phases = lanes.phases(0, Some(&MemberRow { has: Some(WriteState::Has), ..row }));
-        assert_eq!(phases, [(0, Phase::Up), (5 * S, Phase::Unrecorded)], "nobody told since when it has it");
+        assert_eq!(
+            phases,
+            [(0, Phase::Up), (5 * S, Phase::Unrecorded)],
+            "the time at which a received the change is unknown"
+        );
         assert_eq!((lanes.learned_us, lanes.breaks_us), (vec![None, Some(5 * S), None], vec![5 * S]));
         assert_eq!((lanes.since_us, Lanes::new(&view, None, 9 * S).signs.len()), (Some(3 * S), 0));
     }

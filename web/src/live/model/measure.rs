@@ -245,13 +245,13 @@ mod tests {
         let mut measure = measure();
         assert_eq!((measure.due(1_000), measure.after_us()), (vec![id("a")], 4_900));
         measure.take(&id("b"), told(5_400, 0));
-        assert_eq!(measure.informed(), (1, 3), "without the moment of the write it means nothing");
+        assert_eq!(measure.informed(), (1, 3), "an arrival is ignored until the time of the write is known");
         measure.take(&id("a"), told(5_000, 0));
         assert_eq!((measure.due(1_100), measure.after_us()), (vec![], 5_000));
         assert_eq!(measure.due(1_300), [id("b"), id("c")]);
         measure.take(&id("b"), told(5_400, 0));
         measure.take(&id("c"), Err("it did not answer".to_owned()));
-        assert_eq!(measure.due(2_000), [id("c")], "it is asked again");
+        assert_eq!(measure.due(2_000), [id("c")], "a failed poll is retried");
         assert!(!measure.is_over(2_000) && measure.is_over(90_000));
         assert!(measure.due(90_000).is_empty());
     }

@@ -240,14 +240,18 @@ mod tests {
     }
 
     fn looked(record: &TraceRecord, told: Option<&PastView>) -> Looked {
-        let message = Message::of(record).expect("a message");
+        let message = Message::of(record).expect("the record should be a message");
         let told = told.map(|past| Ok(message.told(past)));
         Looked { message, told }
     }
 
     fn fact(looked: &Looked, name: &str) -> String {
         let facts = looked.facts();
-        facts.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone()).expect("it is told")
+        facts
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, value)| value.clone())
+            .expect("the detail should be listed")
     }
 
     #[test]

@@ -190,13 +190,17 @@ mod tests {
         for tenth in 0..=30 {
             series.count(&sent(tenth * 4), 5_000_000 + tenth * 100_000);
         }
-        assert_eq!(shown(&series), [Some(40), Some(40), Some(40), None], "the fourth second has only begun");
+        assert_eq!(
+            shown(&series),
+            [Some(40), Some(40), Some(40), None],
+            "the fourth second has only just begun"
+        );
         let mut series = RateSeries::default();
         for second in 0..=3 {
             series.count(&sent(second * 41), 5_500_000 + second * 1_025_000);
         }
         assert_eq!(shown(&series), [Some(40), Some(40), Some(40), Some(40)]);
-        let rates = series.current().expect("a whole second has passed");
+        let rates = series.current().expect("a whole second should have passed");
         assert_eq!((rates.sent_bytes.round(), rates.tokens), (4_000.0, Some(7.0)));
     }
 
@@ -236,6 +240,6 @@ mod tests {
         assert_eq!(series.seconds().len(), SECONDS_MAX);
         series.count(&sent(3), 1_000_000);
         series.count(&sent(4), 2_000_000);
-        assert_eq!(shown(&series), [Some(1), None], "set back, it starts anew");
+        assert_eq!(shown(&series), [Some(1), None], "a backward jump restarts the series");
     }
 }

@@ -148,7 +148,11 @@ mod tests {
     }
 
     fn read(lines: &str) -> Vec<TraceRecord> {
-        lines.lines().skip(1).map(|line| serde_json::from_str(line).expect("a record")).collect()
+        lines
+            .lines()
+            .skip(1)
+            .map(|line| serde_json::from_str(line).expect("the line should be a trace record"))
+            .collect()
     }
 
     #[test]
@@ -179,7 +183,7 @@ mod tests {
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 
-        let lines = gathering.recording("demo", &id("n1")).expect("two have told");
+        let lines = gathering.recording("demo", &id("n1")).expect("two members returned records");
         assert!(
             lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, from the memory of 2 members"),
             "{lines}"
@@ -194,7 +198,7 @@ mod tests {
         assert!(told.contains(&first(believed("n2", Status::Suspect))), "{told:?}");
         assert!(
             !told.contains(&first(Event::LinkUp { peer: id("n4"), dialed: false })),
-            "nobody knows of such a link"
+            "a link without a close code is not assumed to have been up"
         );
         assert!(told.contains(&(2_500, TraceEvent::Node(Event::Round { number: 7 }))), "{told:?}");
         assert!(told.is_sorted_by_key(|(at_us, _)| *at_us));

@@ -107,9 +107,13 @@ mod tests {
         assert_eq!(intent(&Key { in_dialog: true, ..key("Escape") }, true), None);
         assert_eq!(intent(&Key { with_modifier: true, ..key("1") }, true), None);
         assert_eq!(intent(&Key { repeated: true, ..key(" ") }, true), None);
-        assert!(intent(&Key { repeated: true, ..key(".") }, true).is_some(), "a step is repeated");
-        assert_eq!(intent(&key("w"), false), None, "they are switched off");
+        assert!(intent(&Key { repeated: true, ..key(".") }, true).is_some(), "a step shortcut repeats");
+        assert_eq!(intent(&key("w"), false), None, "single-key shortcuts are disabled");
         assert_eq!(intent(&key("Escape"), false), Some(Intent::Close));
-        assert_eq!(intent(&key("?"), false), Some(Intent::Help), "whoever looks for the switch finds it");
+        assert_eq!(
+            intent(&key("?"), false),
+            Some(Intent::Help),
+            "the help stays reachable, because it contains the switch"
+        );
     }
 }

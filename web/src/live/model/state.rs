@@ -455,7 +455,7 @@ mod tests {
         view.apply(update(6_000_000, sending(10), vec![]), 2_000);
         view.apply(snapshot(99_000_000, status("b", 4), vec![own("b")]), 3_000);
         assert_eq!(view.node(), Some(&id("b")));
-        assert_eq!(view.members.len(), 1, "the members are as the new node sees them");
+        assert_eq!(view.members.len(), 1, "the member list is the new node's");
         assert_eq!(view.rates.seconds().flatten().count(), 0);
         assert_eq!(view.feed.count(), 1);
     }

@@ -144,10 +144,10 @@ mod tests {
         assert_eq!(slider.value_ms(Time::Following, 100 * S), slider.max_ms);
         assert_eq!(slider.turn(slider.max_ms), Turn::Follow);
         assert_eq!(slider.turn(slider.max_ms - STEP_MS), Turn::Seek(100 * S - STEP_MS * 1_000));
-        assert_eq!(slider.turn(0), Turn::Seek(70 * S), "no further than is known");
+        assert_eq!(slider.turn(0), Turn::Seek(70 * S), "seeking stops at the start of the history");
         assert_eq!(slider.value_ms(Time::Still(90 * S), 100 * S), 50_000);
         let just_now = slider.value_ms(Time::Still(100 * S - 1), 100 * S);
-        assert_eq!(slider.turn(just_now + STEP_MS), Turn::Follow, "a step forth leads to the present");
+        assert_eq!(slider.turn(just_now + STEP_MS), Turn::Follow, "one step forward returns to live mode");
     }
 
     #[test]

@@ -83,7 +83,10 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
             let latest_us = over.until_us.map_or(u64::MAX, |until_us| until_us + 5_000_000);
             let tells_its_end =
                 |it: &&IncidentView| it.until_us.is_some_and(|until_us| until_us <= latest_us);
-            assert!(over.then.is_none() || shown.iter().any(tells_its_end), "it ended sooner: {pair:?}");
+            assert!(
+                over.then.is_none() || shown.iter().any(tells_its_end),
+                "the displayed incident ends too late: {pair:?}"
+            );
         }
         let is_before = |a: &IncidentView, b: &IncidentView| {
             a.until_us.is_some_and(|until_us| until_us + 5_000_000 < b.since_us)
@@ -92,11 +95,14 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
             // A graceful leave that was noticed late may be shown too, because it adds information to
             // the restart.
             let is_late_goodbye = |it: &&IncidentView| it.state == "left" && it.until_us > Some(55_000_000);
-            assert!(shown.len() == 1 || shown.iter().any(is_late_goodbye), "told twice: {pair:?}");
+            assert!(
+                shown.len() == 1 || shown.iter().any(is_late_goodbye),
+                "the incident is duplicated: {pair:?}"
+            );
         } else if theirs.then.is_some()
             && (!is_same_run || is_before(ours, theirs) || is_before(theirs, ours))
         {
-            assert_eq!(shown.len(), 2, "lost: {pair:?}");
+            assert_eq!(shown.len(), 2, "an incident is missing: {pair:?}");
         }
     }
 }
@@ -162,7 +168,7 @@ fn what_one_node_tells_apart_stays_apart() {
     check(&[&twice, &twice], &expected);
     let mut remembered = told_by(&[&twice]);
     remembered.note_incidents(Source::Oldest, id("a"), twice.to_vec());
-    assert_eq!(remembered.troubles.len(), 2, "it was a witness before it was observed");
+    assert_eq!(remembered.troubles.len(), 2, "records from the same node in two roles are deduplicated");
 }
 
 #[test]
@@ -235,7 +241,11 @@ fn what_was_over_stays_when_its_witness_is_gone_and_what_lasted_does_not() {
     view.apply(snapshot(0, status("w", 1), vec![]), 0);
     view.around.remembered.note_incidents(Source::Observed, id("w"), Vec::new());
     let said: Vec<_> = view.around.remembered.troubles.iter().map(|it| it.sentence(60_000_000)).collect();
-    assert_eq!(said, ["b could not reach d for 10 s: a cut or a freeze"], "through another node");
+    assert_eq!(
+        said,
+        ["b could not reach d for 10 s: a cut or a freeze"],
+        "the closed incident survives a failover"
+    );
 }
 
 #[test]

@@ -145,7 +145,7 @@ mod tests {
         let exact = r#"{"id":[123456789012345678901234567890,3.14159265358979323846],"near":0.10000000000000000001,"x":3e-400}"#;
         let value = value_from(exact);
         assert_eq!(shown(&value), exact);
-        assert_eq!(value_from(&indented(&value).expect("it is long")), value);
+        assert_eq!(value_from(&indented(&value).expect("the value should be long enough to indent")), value);
     }
 
     #[test]
@@ -178,7 +178,7 @@ mod tests {
         check(json!({ "a": [1] }), "{\"a\":[1]}");
         check(json!("a\r\nb"), r#""a\r\nb""#);
         check(json!(null), "null");
-        assert_eq!(typed(&json!("a ").into()), "a ", "in a field one sees where it ends");
+        assert_eq!(typed(&json!("a ").into()), "a ", "trailing whitespace is not quoted in an input field");
         assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);
     }
 }

@@ -244,7 +244,7 @@ mod tests {
         again.generation.0 += 1;
         let in_sync = crate::live::fixtures::reported("d", 1, 6_000_000);
         view.apply(snapshot(6_000_000, again, vec![own("a"), in_sync]), 2_000);
-        let measure = view.around.measured.as_ref().expect("what was told stays");
+        let measure = view.around.measured.as_ref().expect("the measurement should be kept");
         assert!(measure.due(3_000).is_empty());
         assert!(
             of_member(measure, &view, &id("d"), 3_000).starts_with("d is not known to have it: the page no")
@@ -255,17 +255,17 @@ mod tests {
     fn cut_off_is_who_no_holder_has_a_link_with() {
         let mut view = view(Status::Alive);
         let members = Rc::make_mut(&mut view.members);
-        Rc::make_mut(members.get_mut(&id("d")).expect("it is known")).view.linked = false;
+        Rc::make_mut(members.get_mut(&id("d")).expect("d should be a member")).view.linked = false;
         let belief = |linked: &[&str], at_ms| {
             let linked = Rc::new(linked.iter().map(|name| id(name)).collect());
             Rc::new(Belief { of: Rc::default(), linked, at_ms, error: None })
         };
         view.around.beliefs.insert(id("b"), belief(&["a"], 12_000));
-        assert!(!of("d", &view).contains("link"), "of c nothing is known");
+        assert!(!of("d", &view).contains("link"), "the links of c are unknown");
         view.around.beliefs.insert(id("c"), belief(&["b"], 12_000));
         assert!(of("d", &view).contains("none of those that have it (a, b, c) has a link with it now"));
         view.around.beliefs.insert(id("c"), belief(&["b"], 1_000));
-        assert!(!of("d", &view).contains("link"), "what c said is old");
+        assert!(!of("d", &view).contains("link"), "the links of c are outdated");
         view.around.beliefs.insert(id("c"), belief(&["d"], 12_000));
         assert!(!of("d", &view).contains("link"));
     }

@@ -223,7 +223,7 @@ mod tests {
         let status = rumormill_api::StatusView { tuning, ..status("a", 1) };
         let members = vec![own("a"), member("b", Status::Alive), member("d", Status::Down)];
         view.apply(snapshot(5_000_000, status, members), 1_000);
-        let words = handover(&view).expect("a node spoke").model_of.unwrap_or_default();
+        let words = handover(&view).expect("the view should have a snapshot").model_of.unwrap_or_default();
         assert!(words.contains("a guess"), "{words}");
 
         let mut set = entry("tags", 1);
@@ -234,7 +234,7 @@ mod tests {
         (crowded.kind, crowded.value) = (Kind::MultiValue, json!(["ada", "bob", "cyd"]).into());
         let mut counter = entry("visits", 7);
         counter.kind = Kind::Counter;
-        let status = Box::new(view.status.as_deref().expect("told").clone());
+        let status = Box::new(view.status.as_deref().expect("the view should have a status").clone());
         let entries = vec![set, conflict, crowded, counter];
         view.apply(
             ServerMessage::Update { at_us: 6_000_000, status, members: vec![], entries, gone: vec![] },
@@ -243,16 +243,16 @@ mod tests {
         let trips = [(1_000_000, 800), (2_000_000, 4_000), (3_000_000, 1_000), (4_000_000, 9_000_000)];
         let records = trips.iter().flat_map(|(at, took)| round_trip(*at, *took)).collect();
         view.apply(ServerMessage::Trace { records, dropped: 0 }, 2_000);
-        let model = handover(&view).expect("a node spoke");
-        let scenario = model.setup.scenario().expect("it can run");
+        let model = handover(&view).expect("the view should have a snapshot");
+        let scenario = model.setup.scenario().expect("the setup should be valid");
         assert_eq!(
             (scenario.nodes, scenario.tuning.strategy, scenario.tuning.fanout),
             (3, Strategy::Plumtree, 3)
         );
         assert_eq!([0, 1, 2].map(|node| scenario.node_id(node)), ["a", "b", "d"].map(id));
         assert_eq!(scenario.network.latency.median().as_micros(), 500);
-        let fitted = fitted(&view).expect("a node spoke").setup;
-        assert_eq!(fitted.text(Field::Nodes), "2", "a prediction is of those that are up");
+        let fitted = fitted(&view).expect("the view should have a snapshot").setup;
+        assert_eq!(fitted.text(Field::Nodes), "2", "a prediction includes only active members");
         let operations: Vec<_> = model.script.iter().map(|(_, operation)| operation.clone()).collect();
         let (key, put) = (
             |key: &str| key.to_owned(),

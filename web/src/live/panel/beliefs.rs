@@ -203,12 +203,12 @@ mod tests {
         assert_eq!(
             verdict(&beliefs, &rows[..2], &columns),
             "All 2 members that answer agree.",
-            "what one said that is not asked any more does not count"
+            "the list of a member that is no longer queried is ignored"
         );
         beliefs.insert(id("d"), belief(&[("b", Status::Alive)]));
         assert!(
             verdict(&beliefs, &rows, &columns).ends_with("about a and b."),
-            "who does not know one does not agree either"
+            "a member that is missing from one list counts as a disagreement"
         );
     }
 

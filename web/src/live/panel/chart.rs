@@ -111,7 +111,7 @@ mod tests {
             assert!((found - top).abs() < 1e-9, "{largest} gave {found}, not {top}");
             assert!(
                 found >= largest && (1.0..=5.0).contains(&(found / step).round()),
-                "{largest}: {found} by {step}"
+                "{largest}: maximum {found}, step {step}"
             );
         }
         assert_eq!(scale(f64::NAN), (1.0, 1.0));
@@ -121,7 +121,7 @@ mod tests {
     fn a_gap_breaks_the_line_and_is_told() {
         let (lines, gaps) = laid(&[Some(1.0), Some(2.0), None, None, Some(3.0), None], SIZE);
         let sizes: Vec<_> = lines.iter().map(Vec::len).collect();
-        assert_eq!(sizes, [1, 2], "newest first");
+        assert_eq!(sizes, [1, 2], "the newest segment is first");
         assert_eq!(gaps.len(), 1);
         let (from, to) = gaps[0];
         assert!(from.x < to.x && to.x <= plot(SIZE).right);

@@ -49,7 +49,7 @@ impl Draft {
 
     /// Returns the settings to send, or an error message if a field is invalid or nothing has changed.
     fn changes(&self, before: &Self) -> Result<Map<String, Value>, String> {
-        let in_force = serde_json::to_value(before.tuning).expect("a tuning is plain data");
+        let in_force = serde_json::to_value(before.tuning).expect("serialising the tuning should not fail");
         let mut changes = Map::new();
         for ((name, value), (_, old)) in self.values().into_iter().zip(before.values()) {
             if value != old || (name == "log" && self.is_log_edited && self.everywhere) {
@@ -64,7 +64,7 @@ impl Draft {
     /// Returns the form's fields with the names and JSON values that a node's configuration uses.
     fn values(&self) -> [(&'static str, Result<Value, String>); 7] {
         let setup = &self.setup;
-        let json = |limiter| serde_json::to_value(limiter).expect("a limiter is plain data");
+        let json = |limiter| serde_json::to_value(limiter).expect("serialising the limiter should not fail");
         [
             ("strategy", Ok(setup.strategy.as_str().into())),
             ("mode", Ok(setup.mode.as_str().into())),
@@ -183,7 +183,7 @@ mod tests {
         let check =
             |edits: &[Edit], name: &str, value| assert_eq!(changes(edits), Ok(json!({ name: value })));
         let typed = |field, text: &str| Edit::Type(field, text.to_owned());
-        assert!(changes(&[]).is_err(), "nothing");
+        assert!(changes(&[]).is_err(), "an unchanged form is rejected");
         check(&[Edit::Strategy(Strategy::Tree)], "strategy", json!("tree"));
         check(&[Edit::Mode(Mode::Pull)], "mode", json!("pull"));
         check(&[typed(Field::Interval, "250")], "interval_us", json!(250_000));
@@ -205,7 +205,9 @@ mod tests {
     fn all_members_get_all_that_the_form_shows() {
         let tuning = Tuning { fanout: 3, limiter: LimiterConfig::RIAK, ..Tuning::default() };
         let before = Draft::new(&tuning, Some("info"));
-        let sent = Draft { everywhere: true, ..before.clone() }.changes(&before).expect("others may differ");
+        let sent = Draft { everywhere: true, ..before.clone() }
+            .changes(&before)
+            .expect("an unchanged form should be accepted for all members");
         assert_eq!(
             (&sent["fanout"], &sent["limiter"], sent.get("log")),
             (&json!(3), &json!(tuning.limiter), None)
@@ -217,7 +219,7 @@ mod tests {
         let setup = Draft::new(&Tuning { limiter: LimiterConfig::RIAK, ..Tuning::default() }, None).setup;
         let shown = (setup.limiter, setup.text(Field::Tokens), setup.text(Field::Refill));
         assert_eq!(shown, (LimiterKind::Window, "45", "10"));
-        assert!(changes(LimiterConfig::RIAK, &[]).is_err(), "nothing");
+        assert!(changes(LimiterConfig::RIAK, &[]).is_err(), "an unchanged form is rejected");
         let own = LimiterConfig::Bucket { capacity: 1_000_000, refill_per_s: 7, reserve: 1 };
         let there_and_back = [LimiterKind::Window, LimiterKind::Bucket].map(Edit::Limiter);
         assert_eq!(changes(own, &there_and_back), Err("Nothing is changed yet.".to_owned()));

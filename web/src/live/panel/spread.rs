@@ -401,8 +401,14 @@ mod tests {
         let all = measure(&[400, 900, 700]);
         let words = |low, high| verdict(&all, Some(&band(low, high)), true, false);
         assert!(words(500, 1_000).ends_with("That is as predicted."), "{}", words(500, 1_000));
-        assert!(words(500, 950).ends_with("as far as the clocks can tell."), "they may be off by that");
-        assert!(words(990, 2_000).ends_with("as far as the clocks can tell."), "they may be off by that");
+        assert!(
+            words(500, 950).ends_with("as far as the clocks can tell."),
+            "the error bound overlaps the band's upper edge"
+        );
+        assert!(
+            words(990, 2_000).ends_with("as far as the clocks can tell."),
+            "the error bound overlaps the band's lower edge"
+        );
         assert!(words(1_001, 2_000).ends_with("quicker than predicted."));
         assert!(words(100, 790).contains("slower than predicted"));
         let guessed = verdict(&all, Some(&band(1_001, 2_000)), true, true);

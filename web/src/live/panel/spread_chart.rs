@@ -91,7 +91,11 @@ mod tests {
         let chart = paths(&[(0, 0.5), (900, 1.0)], 100, Some(&band()), true);
         let area = "M0.0 500.0L400.0 500.0L400.0 0.0L1000.0 0.0L1000.0 0.0L500.0 0.0L500.0 500.0L0.0 500.0Z";
         assert_eq!((chart.end_us, chart.doubt.as_str()), (2_000, area));
-        assert_eq!(paths(&[(0, 0.5)], 100, None, false).doubt, "", "nothing came yet");
+        assert_eq!(
+            paths(&[(0, 0.5)], 100, None, false).doubt,
+            "",
+            "there is no error area before the first arrival"
+        );
     }
 
     #[test]

@@ -218,14 +218,14 @@ mod tests {
         assert_eq!(
             said(&mut rows, Knowledge::Outdated),
             "Live · 1 of 2 known in sync",
-            "its report is overdue"
+            "the member's report is overdue"
         );
         rows.iter_mut().for_each(|row| row.report_age_ms = Some(500));
         assert_eq!(said(&mut rows, Knowledge::Outdated), "Live · a write is spreading");
         assert_eq!(
             said(&mut rows, Knowledge::Unknown),
             "Live · 1 of 2 known in sync",
-            "no write is known of"
+            "a missing report does not imply a spreading write"
         );
         assert_eq!(said(&mut rows, Knowledge::Behind(1)), "Live · 1 of 2 known in sync");
     }

@@ -472,7 +472,11 @@ mod tests {
         let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
         let (draft, view) = (Draft::editing(&lease, 0), holding(lease));
         assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
-        assert_eq!(draft.ttl_ms(&View::default(), 99_000), Ok(Some(90_000)), "never for ever");
+        assert_eq!(
+            draft.ttl_ms(&View::default(), 99_000),
+            Ok(Some(90_000)),
+            "a value that expired during editing keeps a TTL"
+        );
         assert_eq!(Draft::editing(&entry("k", 1), 0).ttl_ms(&view, 0), Ok(None));
         let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..draft.clone() }.ttl_ms(&view, 0);
         assert_eq!(typed(" "), Ok(None));
@@ -485,9 +489,9 @@ mod tests {
         for (before, now) in [(0, 1), (1, 0)] {
             let (mut draft, view) = (Draft::editing(&views[before], 0), holding(views[now].clone()));
             assert!(draft.ask(&view).is_err_and(|why| why.contains("time to live")));
-            assert!(draft.ask(&view).is_ok(), "now that is known");
-            assert!(draft.ask(&view).is_ok(), "its own write has changed nothing");
-            assert_eq!(draft.ttl_ms(&View::default(), 0), Ok(None), "after a delete none comes back");
+            assert!(draft.ask(&view).is_ok(), "the second attempt overwrites the value");
+            assert!(draft.ask(&view).is_ok(), "the form's own write is not a conflict");
+            assert_eq!(draft.ttl_ms(&View::default(), 0), Ok(None), "the TTL does not return after a delete");
         }
     }
 
@@ -558,7 +562,10 @@ mod tests {
         for reply in [None, Some(Reply::Refused("too large".to_owned())), Some(Reply::Done(entry("k", 2)))] {
             let is_told = |now| {
                 let (mut draft, mut view) = (mine.clone(), holding(entry("k", now)));
-                let id = view.requests.ask(draft.ask(&holding(entry("k", 1))).expect("as it was"), 0).id;
+                let id = view
+                    .requests
+                    .ask(draft.ask(&holding(entry("k", 1))).expect("the key should be unchanged"), 0)
+                    .id;
                 reply.iter().for_each(|reply| view.requests.answer(id, reply.clone(), 0));
                 draft.ask(&view).is_err()
             };
@@ -586,12 +593,14 @@ mod tests {
         let view = reads("green");
         let mut draft = draft(Verb::Set, "", "red");
         draft.name("color ".to_owned(), &reads("blue"));
-        let told = draft.ask(&view).expect_err("it reads green now");
+        let told = draft.ask(&view).expect_err("the changed value should be reported");
         assert!(told.contains("read:\ngreen"), "{told}");
         let sent = Command::Set { key: "color ".to_owned(), value: json!("red").into() };
-        assert_eq!(draft.ask(&view), Ok(sent.clone()), "now that is known");
-        assert_eq!(draft.ask(&reads("red")), Ok(sent), "the change was its own");
-        assert!(draft.ask(&View::default()).expect_err("it is deleted").contains("was deleted"));
-        assert!(draft.ask(&view).expect_err("it is made anew").contains("read:\ngreen"));
+        assert_eq!(draft.ask(&view), Ok(sent.clone()), "the second attempt overwrites the value");
+        assert_eq!(draft.ask(&reads("red")), Ok(sent), "the form's own write is not a conflict");
+        assert!(
+            draft.ask(&View::default()).expect_err("the delete should be reported").contains("was deleted")
+        );
+        assert!(draft.ask(&view).expect_err("the recreated key should be reported").contains("read:\ngreen"));
     }
 }

@@ -33,7 +33,7 @@ fn everyone_has_a_place_on_the_canvas_in_every_figure() {
                 assert_eq!(figure.layout.nodes.len(), count + 1);
                 for place in &figure.layout.nodes {
                     let is_in = place.x > 0.0 && place.x < width && place.y > 0.0 && place.y < height;
-                    assert!(is_in, "{view_kind:?} of {count} on {width}: {place:?}");
+                    assert!(is_in, "{view_kind:?} with {count} other members at width {width}: {place:?}");
                 }
             }
         }
@@ -46,9 +46,16 @@ fn the_tree_goes_among_those_that_are_active_and_can_be_dialled() {
     let rows = rows_of(vec![own("a"), tab, member("c", Status::Down), member("d", Status::Alive)]);
     let figure = Figure::new(ViewKind::Tree, cluster(&rows, Some(BINARY), None), (400.0, 300.0));
     let nodes = &figure.layout.nodes;
-    assert_eq!(figure.lines, [(nodes[0], nodes[3])], "a sends to d; b is a tab, c is down");
+    assert_eq!(
+        figure.lines,
+        [(nodes[0], nodes[3])],
+        "only a and d are connected, because b is a browser client and c is down"
+    );
     assert_eq!(figure.back, [(nodes[3], nodes[0])]);
-    assert!(nodes[0].y < nodes[2].y && nodes[2].y < nodes[1].y, "the tab stands last: {nodes:?}");
+    assert!(
+        nodes[0].y < nodes[2].y && nodes[2].y < nodes[1].y,
+        "the browser client is placed last: {nodes:?}"
+    );
 }
 
 #[test]
@@ -124,8 +131,8 @@ fn shown(in_flight: &[InFlight], now_ms: f64, motion: Motion) -> Vec<Layer> {
 #[test]
 fn each_member_has_the_shape_of_its_state() {
     let layers = shown(&[], 0.0, Motion::Moving);
-    assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 3, "a, b and c are empty");
-    assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c by its small centre");
+    assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 3, "a, b and c are hollow");
+    assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c has a centre dot");
     assert_eq!(circles(&layers, Color::Left, Ink::Dashed(1.25)), 1);
     assert_eq!(circles(&layers, Color::Focus, Ink::Stroke(2.0)), 1);
     let has_cross =
@@ -147,9 +154,9 @@ fn who_has_what_is_asked_about_is_green_and_who_did_not_tell_is_neither() {
     }
     let figure = Figure::new(ViewKind::Grid, cluster(&rows, None, None), (400.0, 300.0));
     let layers = scene(&figure.layout, &rows, &[], Motion::Moving, 0.0).layers(&figure).concat();
-    assert_eq!(circles(&layers, Color::Fresh, Ink::Fill), 1, "a");
-    assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 2, "b and c");
-    assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c has a small centre");
+    assert_eq!(circles(&layers, Color::Fresh, Ink::Fill), 1, "a is green");
+    assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 2, "b and c are hollow");
+    assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c has a centre dot");
 }
 
 #[test]
@@ -184,11 +191,11 @@ fn at_a_moment_of_the_past_what_was_sent_is_on_its_way_and_what_came_in_stands_t
             Shapes::Circles(_, places) if layer.color == Color::Fresh => places.first(),
             _ => None,
         });
-        let dot = dot.expect("it is drawn");
+        let dot = dot.expect("the message should be drawn");
         assert!(dot.distance(from.toward(to, part)) < 0.5, "{departs_ms}: {dot:?}");
         let is_line =
             |layer: &Layer| layer.shapes == Shapes::Lines(vec![(from, to)]) && layer.color == Color::Talk;
-        assert!(layers.iter().any(is_line), "a line says where it goes");
+        assert!(layers.iter().any(is_line), "a line connects the sender and the receiver");
     }
 }
 

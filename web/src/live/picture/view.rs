@@ -365,6 +365,10 @@ mod tests {
         assert_eq!(step("Home", None, 0, 1), None);
         let in_rows = |key, at| step(key, Some(at), 7, 3);
         assert_eq!([in_rows("ArrowDown", 1), in_rows("ArrowUp", 4)], [Some(Some(4)), Some(Some(1))]);
-        assert_eq!([in_rows("ArrowDown", 5), in_rows("ArrowUp", 2)], [None, None], "there is no row");
+        assert_eq!(
+            [in_rows("ArrowDown", 5), in_rows("ArrowUp", 2)],
+            [None, None],
+            "the selection does not move past the first or last row"
+        );
     }
 }
