@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_steps_when_somebody_is_missed_and_breaks_where_nobody_spoke() {
+    fn curve_steps_at_changes_and_has_gaps_while_disconnected() {
         let parts = [(50, Some(1.0)), (150, Some(0.5)), (160, Some(0.5)), (170, None), (190, Some(1.0))];
         let curve = curve(parts.into_iter(), 100, 200);
         let first = "M0.0 0.0L500.0 0.0L500.0 500.0L600.0 500.0L700.0 500.0";
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn words_never_lie_over_each_other() {
+    fn mark_labels_do_not_overlap() {
         let mut free_from = 0.0;
         let color = Mark::Wrote("color".to_owned());
         let said = [10.0, 12.0, 60.0, 99.0].map(|at| words(&color, at, &mut free_from).1);

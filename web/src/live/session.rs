@@ -419,7 +419,7 @@ mod tests {
     use crate::live::model::feed::What;
 
     #[test]
-    fn a_connection_is_listed_as_lost_only_if_it_was() {
+    fn feed_distinguishes_deliberate_disconnects_from_lost_connections() {
         let wanted =
             || Happened::Wanted(NodeAddress::parse("h:1", PageOrigin::Plain).expect("a valid address"));
         let check = |happened, now_ms, expected| {
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn before_the_nodes_first_word_there_is_no_moment_to_stand_still_at() {
+    fn no_snapshot_is_kept_before_the_first_message() {
         let mut session = Session::new(Callback::noop());
         session.keep_moment();
         assert!(session.history().at(u64::MAX).is_none());

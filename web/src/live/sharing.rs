@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tables_are_of_the_moment_that_is_shown() {
+    fn csv_exports_use_the_displayed_time() {
         let mut view = View::default();
         let members_then = vec![own("a"), reported("b", 5, 1_000_000)];
         view.apply(snapshot(1_000_000, status("a", 5), members_then), 1_000);

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn what_people_type_becomes_the_socket() {
+    fn typed_addresses_are_converted_to_observe_urls() {
         use PageOrigin::{Plain, Secure};
         let cases = [
             ("127.0.0.1", Plain, "ws://127.0.0.1:7700/observe"),
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_told_by_its_kind() {
+    fn invalid_addresses_return_the_matching_error() {
         use AddressError as E;
         let owned = str::to_owned;
         let cases = [
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_reads_back_as_the_same_address() {
+    fn label_parses_to_the_same_address() {
         for typed in
             ["127.0.0.1", "http://example.org", "wss://example.org/p", "[::1]:9", "http://h:81/p/q", "h:80"]
         {
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_addresses_of_a_node_follow() {
+    fn status_url_page_url_and_label_are_derived_from_the_address() {
         let address =
             NodeAddress::parse("ws://127.0.0.1:7703/gossip", PageOrigin::Plain).expect("a valid address");
         assert_eq!(address.status_url(), "http://127.0.0.1:7703/api/v1/status");

@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_address_is_asked_what_it_is_and_tried_again() {
+    fn refused_address_is_probed_and_retried() {
         let mut connection = wanted();
         assert_eq!(connection.handle(closed(1006), 0, 1_010), Some(Todo::Probe(address())));
         assert_eq!(connection.handle(Happened::Found(Finding::Nothing), 0, 1_020), Some(Todo::HangUp));
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn waits_double_up_to_a_limit_and_vary_within_their_jitter() {
+    fn backoff_doubles_up_to_a_limit_with_jitter() {
         let waits = |luck| [0, 1, 2, 3, 4, 5, 6, 60].map(|attempt| wait_ms(attempt, false, luck));
         assert_eq!(waits(0), [800, 800, 1_600, 3_200, 6_400, 12_000, 12_000, 12_000]);
         assert_eq!(waits(99), [1_200, 1_200, 2_400, 4_800, 9_600, 18_000, 18_000, 18_000]);
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_node_is_tried_again_soon_and_now_does_not_wait() {
+    fn lost_connection_is_retried_soon_or_immediately_on_request() {
         let mut connection = live();
         assert_eq!(connection.handle(closed(1006), 50, 2_000), Some(Todo::HangUp));
         assert!(matches!(connection.trouble(), Some(Trouble::Gone { code: 1006, .. })));
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn goodbye_is_not_taken_back_by_the_close_that_follows() {
+    fn shutdown_reason_is_kept_when_the_socket_closes() {
         let mut connection = live();
         connection.handle(Happened::Goodbye("stopping".to_owned()), 0, 2_000);
         assert_eq!(connection.handle(closed(1001), 0, 2_001), None);
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_late_then_dead() {
+    fn unresponsive_connection_becomes_late_then_dead() {
         let mut connection = live();
         assert_eq!(connection.late_ms(4_000), None);
         assert_eq!(connection.late_ms(4_100), Some(3_000));
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_slept_blames_nobody_and_tries_at_once() {
+    fn suspended_tab_pauses_timeouts_and_retries_immediately() {
         let mut connection = live();
         assert_eq!(connection.handle(Happened::Missed(698_000), 0, 700_000), None);
         assert_eq!((connection.is_live(), connection.late_ms(700_100)), (true, None));
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_that_never_opens_is_given_up() {
+    fn connection_attempt_times_out() {
         let mut connection = wanted();
         assert_eq!(connection.handle(Happened::Tick, 0, 9_000), Some(Todo::HangUp));
         assert!(matches!(connection.phase(), Phase::Waiting { attempt: 1, .. }));
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_that_opened_and_closed_is_not_asked_what_it_is() {
+    fn socket_that_opened_and_closed_is_not_probed() {
         let mut connection = wanted();
         connection.handle(Happened::Opened, 0, 1_050);
         assert_eq!(connection.handle(closed(4503), 0, 1_060), Some(Todo::HangUp));
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_after_the_end_changes_nothing() {
+    fn inputs_after_a_disconnect_are_ignored() {
         let mut connection = live();
         assert_eq!(connection.handle(Happened::Ended, 0, 2_000), Some(Todo::HangUp));
         let ended = connection.clone();

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn after_three_seconds_each_other_member_is_tried_and_then_the_silent_one_again() {
+    fn failover_tries_each_other_member_and_then_the_original_node() {
         let members = ["a", "b", "c"].map(|name| NodeId::new(name).expect("a valid name"));
         let mut fallback = Fallback::default();
         let mut at = |now_ms| {
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_page_missed_is_nobodys_silence() {
+    fn tab_suspension_does_not_trigger_failover() {
         let members = ["a", "b"].map(|name| NodeId::new(name).expect("a valid name"));
         let mut fallback = Fallback::default();
         fallback.on_word(&members[0]);

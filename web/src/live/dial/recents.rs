@@ -25,14 +25,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_is_first_and_none_is_twice() {
+    fn newest_address_is_first_and_duplicates_are_removed() {
         let recents = with(&with(&with(&[], "a"), "b"), "a");
         assert_eq!(recents, ["a", "b"]);
         assert_eq!(from_text(&to_text(&recents)), recents);
     }
 
     #[test]
-    fn there_are_never_too_many_and_damage_is_forgotten() {
+    fn list_is_bounded_and_corrupt_data_is_discarded() {
         let mut recents = Vec::new();
         for at in 0..100 {
             recents = with(&recents, &at.to_string());

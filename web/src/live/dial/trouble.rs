@@ -241,7 +241,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_trouble_has_words_of_its_own_that_name_the_address() {
+    fn each_failure_has_a_distinct_explanation_that_names_the_address() {
         let troubles = [
             Trouble::Refused,
             Trouble::NotRumormill { answer: None },
@@ -268,14 +268,14 @@ mod tests {
     }
 
     #[test]
-    fn what_a_look_finds_decides() {
+    fn probe_result_determines_the_failure_and_the_retry_delay() {
         assert_eq!(Trouble::from_finding(Finding::Nothing), Trouble::Refused);
         assert!(Trouble::from_finding(Finding::Stranger(None)).is_stubborn());
         assert!(!Trouble::Refused.is_stubborn());
     }
 
     #[test]
-    fn an_answer_tells_a_node_from_a_stranger() {
+    fn status_response_distinguishes_nodes_from_other_servers() {
         let check =
             |body: &str, expected: Finding| assert_eq!(Finding::from_answer(200, body), expected, "{body}");
         let node = Finding::Node { name: "n1".to_owned(), version: "9.0".to_owned() };
@@ -288,7 +288,7 @@ mod tests {
         assert_eq!(long, Finding::Stranger(Some(format!("it answers “{}…” (HTTP 404)", "ä".repeat(60)))));
     }
     #[test]
-    fn who_lets_nobody_in_is_quoted() {
+    fn access_denial_includes_the_servers_explanation() {
         let check = |status, body: &str, expected: Option<&str>| {
             let finding = Finding::from_answer(status, body);
             assert_eq!(finding, Finding::Closed { status, words: expected.map(str::to_owned) }, "{body}");

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_never_goes_back_and_never_stands_still_for_long() {
+    fn clock_never_goes_backwards_or_stalls_for_long() {
         let mut clock = Clock::default();
         let mut at = |ms: f64| clock.at(ms).as_micros();
         assert_eq!(at(5_000.0), 5_000_000);

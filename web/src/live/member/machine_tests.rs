@@ -146,7 +146,7 @@ impl Pair {
 }
 
 #[test]
-fn a_tab_joins_writes_and_is_read_elsewhere() {
+fn tab_joins_and_its_writes_replicate() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     pair.pass(2);
@@ -178,7 +178,7 @@ fn a_tab_joins_writes_and_is_read_elsewhere() {
 }
 
 #[test]
-fn what_cannot_be_written_is_refused_and_the_member_goes_on() {
+fn invalid_writes_are_rejected_and_the_member_keeps_running() {
     let mut pair = Pair::new();
     let refused = |pair: &Pair, wanted: u64| {
         pair.reports
@@ -201,7 +201,7 @@ fn what_cannot_be_written_is_refused_and_the_member_goes_on() {
 }
 
 #[test]
-fn a_tab_that_leaves_or_is_closed_has_left_and_can_come_back() {
+fn tab_that_leaves_or_closes_is_marked_as_left_and_can_rejoin() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     pair.pass(2);
@@ -225,7 +225,7 @@ fn a_tab_that_leaves_or_is_closed_has_left_and_can_come_back() {
 }
 
 #[test]
-fn a_cluster_of_another_name_refuses_and_says_so() {
+fn cluster_name_mismatch_is_reported() {
     let mut pair = Pair::new();
     pair.join("elsewhere", "tab-1");
     pair.pass(1);
@@ -235,7 +235,7 @@ fn a_cluster_of_another_name_refuses_and_says_so() {
 }
 
 #[test]
-fn a_tab_whose_name_is_refused_gives_it_up() {
+fn member_stops_when_its_name_is_rejected() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     let link = *pair.links.keys().next().unwrap();
@@ -248,7 +248,7 @@ fn a_tab_whose_name_is_refused_gives_it_up() {
 }
 
 #[test]
-fn a_member_that_lost_its_host_says_why_and_returns() {
+fn member_reports_a_lost_host_and_reconnects() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     pair.pass(2);
@@ -266,7 +266,7 @@ fn a_member_that_lost_its_host_says_why_and_returns() {
 }
 
 #[test]
-fn text_where_frames_belong_closes_the_link() {
+fn text_frame_closes_the_link() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     pair.pass(1);

@@ -27,7 +27,7 @@ fn asks(requests: &[Request]) -> Vec<(&str, PeerQuery)> {
 }
 
 #[test]
-fn only_what_is_in_sight_is_asked_and_not_too_often() {
+fn only_displayed_data_is_queried_and_queries_are_rate_limited() {
     let (view, mut around) = (view(), Around::default());
     assert_eq!(asks(&around.due(&view, Wants::default(), 1_000)), [("a", PeerQuery::Services)]);
     assert!(around.due(&view, Wants::default(), 2_500).is_empty(), "a pending query is not repeated");
@@ -45,7 +45,7 @@ fn only_what_is_in_sight_is_asked_and_not_too_often() {
 }
 
 #[test]
-fn answers_find_their_place_and_failures_keep_what_was_known() {
+fn responses_are_stored_and_failed_queries_keep_previous_data() {
     let (view, mut around) = (view(), Around::default());
     let wants = Wants { beliefs: true, events: true, ..Wants::default() };
     let ids: Vec<u64> = around.due(&view, wants, 1_000).iter().map(|request| request.id).collect();
@@ -81,7 +81,7 @@ fn answers_find_their_place_and_failures_keep_what_was_known() {
 }
 
 #[test]
-fn what_a_member_believes_still_is_shared_with_what_was_kept() {
+fn unchanged_member_list_is_shared_with_history() {
     let (view, mut around) = (view(), Around::default());
     let mut tell = |status, linked, now_ms| {
         let wants = Wants { beliefs: true, ..Wants::default() };
@@ -103,7 +103,7 @@ fn what_a_member_believes_still_is_shared_with_what_was_kept() {
 }
 
 #[test]
-fn a_write_that_comes_about_is_followed_to_the_members() {
+fn successful_write_starts_propagation_measurement() {
     let (view, mut around) = (view(), Around::default());
     let write = |id, by| Request { id, command: Command::Increment { key: "c".to_owned(), by } };
     around.prepare(&write(1, 1), &id("a"), 4_000_000, 1_000);
@@ -135,7 +135,7 @@ fn a_write_that_comes_about_is_followed_to_the_members() {
 }
 
 #[test]
-fn members_are_asked_what_they_read_under_the_key_in_question() {
+fn members_are_queried_for_versions_of_the_tracked_key() {
     let (mut view, mut around) = (view(), Around::default());
     assert!(around.seek(Some("k")) && !around.seek(Some("k")));
     let due = around.due(&view, Wants::default(), 1_000);
@@ -151,7 +151,7 @@ fn members_are_asked_what_they_read_under_the_key_in_question() {
 }
 
 #[test]
-fn a_node_that_is_too_old_is_not_asked_again_who_has_what() {
+fn versions_query_is_not_repeated_if_the_node_does_not_support_it() {
     let (mut view, mut around) = (view(), Around::default());
     around.seek(Some("k"));
     let is_asked = |due: &[Request]| {
@@ -181,7 +181,7 @@ fn a_node_that_is_too_old_is_not_asked_again_who_has_what() {
 }
 
 #[test]
-fn what_members_say_to_each_other_is_told_on_one_clock() {
+fn message_timestamps_are_converted_to_the_observed_nodes_clock() {
     let (view, mut around) = (view(), Around::default());
     let wants = Wants { events: true, talk: true, ..Wants::default() };
     let asked_of_b = |around: &mut Around, now_ms| {
@@ -215,7 +215,7 @@ fn what_members_say_to_each_other_is_told_on_one_clock() {
 }
 
 #[test]
-fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
+fn gapless_interval_ends_where_messages_may_be_missing() {
     let (view, mut around) = (view(), Around::default());
     let mut tell = |talk: bool, now_ms, events: Vec<TraceEvent>| {
         let wants = Wants { events: true, talk, ..Wants::default() };
@@ -266,7 +266,7 @@ fn a_stretch_of_messages_ends_wherever_some_may_be_missing() {
 }
 
 #[test]
-fn a_lost_connection_leaves_a_change_unknown() {
+fn disconnect_leaves_configuration_change_outcome_unknown() {
     let mut around = Around::default();
     let requests = around.tune(vec![id("a"), id("b")], &serde_json::Map::new(), 1_000);
     around.answer(requests[0].id, answered(json!({})), 1_100);
@@ -276,7 +276,7 @@ fn a_lost_connection_leaves_a_change_unknown() {
 }
 
 #[test]
-fn whoever_is_not_asked_is_told_with_the_reason() {
+fn unqueried_members_are_reported_with_the_reason() {
     let said = |addressless: &[&str], too_many| unasked_words(addressless, too_many).unwrap_or_default();
     assert_eq!(unasked_words(&[], 0), None);
     assert_eq!(said(&["tab-1"], 0), "tab-1 is not asked: it has no address.");

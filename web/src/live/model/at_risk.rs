@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_warns_for_as_long_as_the_observed_node_lacks_writes_of_one_that_is_gone() {
+    fn warning_lasts_while_writes_of_a_down_node_are_missing() {
         let view = &mut written();
         go_on_through(view, "b", Status::Down, 1_000);
         assert!(warnings(view, 1, 1_000).is_empty(), "the writes may still be in transit");
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_did_not_tell_how_many_writes_it_made_is_asked_again() {
+    fn rejected_write_count_query_is_retried() {
         let view = &mut View::default();
         view.apply(holding(status("a", 3), own("a"), [("old", 1), ("color", 5), ("port", 5)]), 0);
         let seen = view.clone();
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_arrived_since_the_warning_began_hides_no_loss() {
+    fn writes_that_arrive_after_the_warning_do_not_hide_a_lost_write() {
         let entries = |keys: &[&str]| -> Entries {
             let mut view = View::default();
             let (status, entries) =
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_was_written_again_stays_settled_when_that_write_is_lost_too() {
+    fn overwritten_key_is_not_reported_again_if_the_new_write_is_lost() {
         let view = &mut written();
         go_on_through(view, "b", Status::Down, 1_000);
         warnings(view, 1, 1_000);
@@ -283,14 +283,14 @@ mod tests {
     }
 
     #[test]
-    fn a_writer_that_runs_can_still_send_them() {
+    fn no_warning_while_the_writer_is_alive() {
         let view = &mut written();
         go_on_through(view, "b", Status::Alive, 1_000);
         assert!([1_000, 9_000].into_iter().all(|now_ms| warnings(view, 1, now_ms).is_empty()));
     }
 
     #[test]
-    fn a_writer_that_was_restarted_without_its_data_lacks_them_itself() {
+    fn warning_appears_if_the_writer_restarts_without_its_data() {
         let (view, generation) = (&mut written(), Generation(9));
         let again = StatusView { generation, ..status("a", 0) };
         view.apply(snapshot(9_000, again, vec![MemberView { generation, ..own("a") }]), 1_000);

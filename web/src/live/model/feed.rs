@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn it_keeps_the_newest_and_never_grows() {
+    fn feed_is_bounded_and_keeps_the_newest_lines() {
         let mut feed = Feed::default();
         for batch in 0..100 {
             feed.add((0..100).map(|at| round(batch * 100 + at)).collect(), 0);
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_is_told_and_ends() {
+    fn flood_is_detected_and_ends() {
         let mut pace = Pace::default();
         for batch in 0..40 {
             pace.count(500, 10_000 + batch * 50);
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn drops_are_told_in_sum_and_in_place() {
+    fn consecutive_drop_markers_are_merged() {
         let mut feed = Feed::default();
         feed.add(vec![round(1)], 0);
         feed.add(vec![], 1_000);
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn breaks_are_told_once_and_pass_every_filter() {
+    fn gap_markers_are_not_repeated_and_match_every_filter() {
         let mut feed = Feed::default();
         feed.interrupt();
         assert_eq!((feed.count(), feed.has_forgotten()), (0, false), "an empty feed gets no gap marker");
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_picks_by_group_and_by_words() {
+    fn filter_selects_by_topic_and_search_text() {
         let mut feed = Feed::default();
         feed.add(vec![round(7), round(8)], 0);
         assert_eq!(feed.newest(&[], &Filter::default(), 10).len(), 0, "rounds are hidden by default");

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_is_seen_again_as_it_was() {
+    fn past_view_is_reconstructed_from_history() {
         let (mut view, mut history) = live();
         for second in 2..=20 {
             let members = if second == 10 { vec![member("b", Status::Down)] } else { vec![] };
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_lead_from_event_to_event_and_from_round_to_round() {
+    fn steps_move_by_event_and_by_round() {
         let (mut view, mut history) = live();
         let link = Event::LinkUp { peer: id("b"), dialed: true };
         let records = vec![
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clocks_of_others_lead_nowhere() {
+    fn events_on_unaligned_clocks_have_no_steps_or_marks() {
         let (mut view, mut history) = live();
         let down = |at_us, name: &str| {
             let incarnation = Incarnation(1);
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn it_never_grows_beyond_its_bounds() {
+    fn history_stays_within_its_limits() {
         let (mut view, mut history) = live();
         for second in 2..2_000 {
             let at_us = second * S;
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_whose_lines_a_flood_has_driven_out_still_counts_them() {
+    fn snapshot_keeps_its_line_count_after_its_lines_are_evicted() {
         let (mut view, mut history) = live();
         let flood = |second: u64, count| {
             let round = |at| record(second * S + at, Event::Round { number: at });
@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn what_members_believe_counts_once_while_it_stays() {
+    fn unchanged_member_lists_count_once_towards_the_limit() {
         let (mut view, mut history) = live();
         let of: Rc<Map<_, _>> = Rc::new((0..600).map(|at| (id(&format!("m{at}")), Status::Alive)).collect());
         let linked: Rc<Set<_>> = Rc::new((0..400).map(|at| id(&format!("m{at}"))).collect());
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn gaps_and_operations_are_marked_and_another_node_goes_on() {
+    fn history_records_marks_and_disconnects_and_survives_failover() {
         let (mut view, mut history) = live();
         let down = Event::Member {
             id: id("b"),

@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_the_same_has_it_and_what_nobody_told_is_unknown() {
+    fn member_has_key_if_versions_match_and_is_unknown_without_response() {
         let view = view();
         let mut sought = Sought::new("k".to_owned());
         let has = |sought: &Sought, name: &str| sought.has(&view, &view.members[&id(name)]);
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_outlives_a_question_that_was_refused_but_not_for_long() {
+    fn response_stays_valid_briefly_after_a_rejected_query() {
         let view = view();
         let mut sought = Sought::new("k".to_owned());
         let has = |sought: &Sought| sought.has(&view, &view.members[&id("d")]);
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sentence_names_why_it_is_not_known() {
+    fn description_explains_unknown_states() {
         let mut view = view();
         let mut sought = Sought::new("k".to_owned());
         let is = |sought: &Sought, view: &View, expected: &str| assert_eq!(sought.words(view), expected);
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_stands_nobody_has_it() {
+    fn absent_key_is_held_only_by_members_that_still_have_a_value() {
         let mut view = view();
         let mut sought = Sought::new("gone".to_owned());
         sought.take(id("c"), Ok(Versions::new()), 3_000);
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_change_stays_the_last_through_another_node_that_may_not_have_it() {
+    fn latest_changed_key_is_kept_after_failover() {
         let mut view = view();
         without(&mut view, 4_000);
         view.apply(snapshot(9, status("b", 7), vec![own("b")]), 9_000);
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_before_a_delete_says_nothing_of_it() {
+    fn response_from_before_a_delete_is_ignored() {
         let mut view = view();
         view.around.seek(Some("k"));
         let take = |view: &mut View, versions, now_ms| {

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn who_needs_attention_comes_first() {
+    fn members_that_need_attention_sort_first() {
         let silent = MemberView { unanswered_ms: Some(1_200), ..member("s", Status::Alive) };
         let view = view(vec![
             own("a"),
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn what_each_knows_is_told_against_what_this_node_knows_now() {
+    fn member_reports_are_compared_with_the_observed_nodes_current_store() {
         let now_us = 10_000_000;
         let mut view = view(vec![
             own("a"),
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_grows_while_the_node_speaks_and_a_report_ages_always() {
+    fn waiting_time_grows_only_while_connected_and_report_age_always() {
         let silent = MemberView { unanswered_ms: Some(400), ..reported("b", 5, 9_500_000) };
         let mut view = view(vec![own("a"), silent]);
         let at = |view: &View, now_ms| row(&view.members[&id("b")], view, now_ms);
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn the_spread_counts_active_members_only() {
+    fn convergence_counts_only_active_members() {
         let spread_of = |members| spread(&rows(&view(members), 1_000));
         assert_eq!(spread(&[]), Spread::Unknown);
         let spreading =
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_reaches_few_may_be_cut_off_itself() {
+    fn partition_warning_appears_if_half_of_the_nodes_are_down() {
         let title = |others: &[(&str, Status)]| {
             let others = others.iter().map(|(name, status)| member(name, *status));
             let tab = MemberView { address: None, ..member("tab", Status::Down) };
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn the_observed_node_tells_how_many_it_sees_itself() {
+    fn observed_nodes_member_counts_come_from_its_status() {
         let view = view(vec![own("a")]);
         assert_eq!(rows(&view, 1_000)[0].sees, Some((3, 3)));
     }

@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn the_two_ends_of_a_message_are_one() {
+    fn send_and_receive_records_are_paired() {
         let both = talks(vec![sent("a", "b", 7, 5 * S), came("b", "a", 7, 5 * S + 400)]);
         assert_eq!(both, [(0, 1, Some(5 * S), Some(5 * S + 400), false)]);
         let skewed = talks(vec![sent("a", "b", 7, 5 * S), came("b", "a", 7, 5 * S - 90)]);
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_end_tells_is_known_and_no_more() {
+    fn message_with_one_record_has_only_that_timestamp() {
         assert_eq!(talks(vec![sent("a", "b", 7, 5 * S)]), [(0, 1, Some(5 * S), None, false)]);
         assert_eq!(talks(vec![came("a", "c", 7, 5 * S)]), [(2, 0, None, Some(5 * S), false)]);
         let noted = vec![came("b", "c", 1, 4 * S), sent("a", "b", 7, 5 * S), came("b", "c", 2, 7 * S)];
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_missing_where_the_receiver_may_have_told_less_than_it_noted() {
+    fn message_is_not_marked_lost_if_the_receivers_record_has_gaps() {
         let account = |stretch, records| Account { records, stretch, is_here: true, untold: None };
         let is_missing = |between: fn(&mut View), stretches: [Option<u64>; 2]| {
             let mut view = view(vec![sent("a", "b", 7, 5 * S)]);
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_observed_node_dropped_is_not_missing() {
+    fn message_is_not_marked_lost_if_the_observed_node_dropped_records() {
         let is_missing = |dropped| {
             let mut view = view(vec![came("a", "b", 1, 4 * S), sent("b", "a", 7, 5 * S)]);
             view.feed.add(vec![came("a", "b", 8, 7 * S)], dropped);
@@ -487,7 +487,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happens_to_whom_is_marked_once() {
+    fn key_and_status_changes_are_marked_once() {
         let down = |node: &str, at_us| {
             let incarnation = rumormill_core::Incarnation(1);
             record(node, at_us, Event::Member { id: id("c"), incarnation, status: Status::Down, was: None })
@@ -515,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_stays_on_the_lane_of_a_member_that_is_back() {
+    fn past_outage_stays_on_the_lane_after_the_member_returns() {
         let signs = vec![(0, 2, Sign::Back), (0, 5, Sign::Down), (0, 8, Sign::Back)];
         let phases =
             Lanes { signs, ..Lanes::default() }.with_outages(0, vec![(0, Phase::Up), (6, Phase::Unrecorded)]);
@@ -523,7 +523,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_large_cluster_those_have_a_lane_that_said_something() {
+    fn large_cluster_has_lanes_for_observed_selected_and_communicating_members() {
         let mut view = view(vec![came("a", "m70", 1, 5 * S)]);
         let many = (10..90).map(|at| member(&format!("m{at}"), Status::Alive));
         view.apply(snapshot(6 * S, status("a", 5), [own("a")].into_iter().chain(many).collect()), 6_000);

@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_as_if_it_were_not_there() {
+    fn invalid_parameters_are_ignored() {
         check("", None, ViewKind::Ring, None);
         check("node=", None, ViewKind::Ring, None);
         check("node=ws://h:1/observe", Some("ws://h:1/observe"), ViewKind::Ring, None);
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn link_round_trips_through_its_query() {
         for node in ["ws://127.0.0.1:7700", "wss://[::1]:1/a b?c=d&e#f%", "ä"] {
             let link = Link {
                 shown: ViewKind::Matrix,

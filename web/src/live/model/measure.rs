@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_observed_node_is_asked_first_and_each_other_until_it_has_it() {
+    fn origin_is_polled_first_and_other_members_until_they_have_the_write() {
         let mut measure = measure();
         assert_eq!((measure.due(1_000), measure.after_us()), (vec![id("a")], 4_900));
         measure.take(&id("b"), told(5_400, 0));
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_on_one_clock_and_never_before_the_write() {
+    fn arrival_times_use_the_origins_clock_and_never_precede_the_write() {
         let mut measure = measure();
         measure.take(&id("a"), told(5_000, 0));
         measure.take(&id("b"), told(1_005_400, 1_000_000));
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_counts_as_the_write_only_if_its_sender_had_that() {
+    fn change_counts_as_the_write_only_if_its_sender_had_the_write() {
         let from =
             |at_us, from: Option<&str>| told(at_us, 0).map(|told| ArrivalView { from: from.map(id), ..told });
         for (of_b, informed) in
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_without_a_clock_is_unknown_rather_than_wrong() {
+    fn arrival_is_unknown_without_a_clock_offset() {
         let mut measure = measure();
         measure.take(&id("a"), told(5_000, 0));
         let old = ArrivalView { at_us: Some(9), from: None, ahead_us: None, within_us: 0 };

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_end_is_found_on_one_clock() {
+    fn matching_record_is_found_despite_clock_offset() {
         let line = sent("a", Some("b"), 7, 10_000);
         // The clock of b is one second ahead. The first record has the same message number, from an earlier
         // generation of a.
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_in_is_explained_by_its_sender() {
+    fn received_message_takes_its_cause_from_the_senders_record() {
         let line = received("a", "b", 7, 10_000);
         let told = looked(&line, Some(&past(vec![sent("b", None, 7, 9_000)], 0)));
         assert_eq!(fact(&told, "Because"), "this node forwards updates to the peer");
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_says_why() {
+    fn unknown_outcome_is_explained() {
         let line = sent("a", Some("b"), 7, 10_000_000);
         let fate = |records| fact(&looked(&line, Some(&past(records, 0))), "What became of it");
         let around = vec![received("b", "a", 6, 9_000_000), received("b", "a", 8, 11_000_000)];

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_node_has_a_steady_rate_however_often_it_speaks() {
+    fn constant_traffic_gives_a_constant_rate_at_any_update_interval() {
         let mut series = RateSeries::default();
         for tenth in 0..=30 {
             series.count(&sent(tenth * 4), 5_000_000 + tenth * 100_000);
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_watched_is_a_gap() {
+    fn disconnect_leaves_a_gap() {
         let mut series = RateSeries::default();
         series.count(&sent(0), 1_000_000);
         series.count(&sent(10), 2_000_000);
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_without_a_broken_connection_is_a_gap_too() {
+    fn long_pause_between_updates_leaves_a_gap() {
         let mut series = RateSeries::default();
         series.count(&sent(0), 1_000_000);
         series.count(&sent(100), 9_000_000);
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_counts_anew_and_never_below_nothing() {
+    fn counter_reset_leaves_a_gap_instead_of_a_negative_rate() {
         let mut series = RateSeries::default();
         series.count(&sent(1_000), 1_000_000);
         series.count(&sent(5), 2_000_000);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_jumps_neither_grows_the_series_nor_breaks_it() {
+    fn clock_jumps_keep_the_series_bounded_and_valid() {
         let mut series = RateSeries::default();
         series.count(&sent(1), 1_000_000);
         series.count(&sent(2), u64::MAX / 2);

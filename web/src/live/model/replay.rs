@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_those_of_one_clock_and_what_held_before_is_told_first() {
+    fn recording_uses_one_clock_and_starts_with_the_initial_state() {
         let mut members = vec![
             fixtures::own("n1"),
             fixtures::member("n2", Status::Down),
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_outlasts_a_second_one_was_there_before_and_a_clock_within_its_error_stays() {
+    fn link_that_outlasts_a_duplicate_is_initial_and_small_clock_offset_is_ignored() {
         let up = Event::LinkUp { peer: id("n2"), dialed: false };
         let down = Event::LinkDown { peer: Some(id("n2")), code: None, reason: Cow::Borrowed("gone") };
         let records = vec![record("n1", 1_000, up), record("n1", 2_000, down)];
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_tells_anything_it_is_said_why() {
+    fn recording_without_records_fails_with_the_reason() {
         let mut gathering = Gathering::new([id("n1")], 0);
         assert!(gathering.recording("demo", &id("n1")).unwrap_err().contains("in time"));
         gathering.take(id("n1"), Err("the node is too old".to_owned()));

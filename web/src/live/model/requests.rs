@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn each_answer_finds_its_request() {
+    fn responses_are_matched_to_requests_by_id() {
         let mut requests = Requests::default();
         let first = requests.ask(increment(), 100).id;
         let second = requests.ask(increment(), 110).id;
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_connection_leaves_the_outcome_unknown_and_a_late_answer_does_not_change_that() {
+    fn outcome_stays_unknown_after_a_disconnect_despite_a_late_response() {
         let mut requests = Requests::default();
         let id = requests.ask(increment(), 0).id;
         requests.interrupt();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_that_stays_was_not_taken_out() {
+    fn removal_is_reported_as_failed_if_the_element_remains() {
         let mut requests = Requests::default();
         let set = EntryView { kind: Kind::Set, value: json!(["tea"]).into(), ..entry() };
         let id = requests.ask(Command::Remove { key: set.key.clone(), element: json!("tea").into() }, 0).id;
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_newest_are_remembered() {
+    fn only_the_newest_requests_are_kept() {
         let mut requests = Requests::default();
         for at in 0..50 {
             requests.ask(increment(), at);

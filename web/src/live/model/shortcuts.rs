@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_do_what_the_help_says() {
+    fn shortcuts_match_the_help() {
         let check = |name: &str, expected| assert_eq!(intent(&key(name), true), expected, "{name}");
         check("1", Some(Intent::Show(ViewKind::Ring)));
         check("5", Some(Intent::Show(ViewKind::Matrix)));
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_belong_to_others_do_nothing() {
+    fn shortcuts_are_ignored_in_controls_with_modifiers_and_when_disabled() {
         assert_eq!(intent(&Key { on_button: true, ..key(" ") }, true), None);
         assert_eq!(intent(&Key { in_field: true, ..key("w") }, true), None);
         assert_eq!(intent(&Key { in_dialog: true, ..key("Escape") }, true), None);

@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn an_update_changes_what_it_names_and_nothing_else() {
+    fn update_changes_only_the_listed_members_and_entries() {
         let mut view = live();
         let before = view.revisions;
         view.apply(update(5_500_000, status("a", 1), vec![member("b", Status::Down)]), 1_500);
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gone_is_no_longer_shown() {
+    fn removed_entry_disappears_from_the_view() {
         let mut view = live();
         let before = view.revisions.entries;
         let gone = vec![Gone { key: "k".to_owned(), kind: Kind::Register }];
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_shown_as_soon_as_the_node_says_how_it_reads() {
+    fn write_response_updates_the_entry_immediately() {
         let mut view = live();
         let id = view
             .requests
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_update_redraws_neither_members_nor_entries() {
+    fn empty_update_changes_only_the_node_revision() {
         let mut view = live();
         let before = view.revisions;
         view.apply(update(6_000_000, status("a", 1), vec![]), 2_000);
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_connection_keeps_everything_and_ages_it() {
+    fn disconnect_keeps_the_data_and_marks_it_stale() {
         let mut view = live();
         let request = view.requests.ask(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
         assert_eq!(view.age_ms(1_250), Some(250));
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gap_of_a_lost_connection_shows_in_the_rates() {
+    fn disconnect_leaves_a_gap_in_the_rates() {
         let mut view = live();
         view.apply(update(6_000_000, sending(10), vec![]), 2_000);
         view.interrupt();
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn another_node_begins_anew_and_the_feed_says_so() {
+    fn switching_nodes_resets_the_view_and_marks_the_feed() {
         let mut view = live();
         view.apply(update(6_000_000, sending(10), vec![]), 2_000);
         view.apply(snapshot(99_000_000, status("b", 4), vec![own("b")]), 3_000);
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn another_life_of_the_node_leaves_a_gap_and_no_answer_to_wait_for() {
+    fn node_restart_leaves_a_rate_gap_and_abandons_pending_requests() {
         let mut view = live();
         view.requests.ask(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
         let reborn = StatusView { generation: Generation(8), ..sending(1_000) };
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_the_trace_can_be_seen_on_their_way() {
+    fn trace_messages_are_returned_for_animation() {
         let mut view = live();
         let record = |at, event| TraceRecord {
             at: Instant::from_micros(at),
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_node_tells_of_itself_sets_its_clock() {
+    fn only_snapshots_and_updates_set_the_node_clock() {
         let mut view = live();
         assert_eq!(view.node_clock_us(1_700), 5_700_000);
         view.apply(ServerMessage::Trace { records: vec![], dropped: 0 }, 1_700);
@@ -511,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn goodbye_is_handed_on() {
+    fn shutdown_reason_is_returned_to_the_caller() {
         let mut view = live();
         let news = view.apply(ServerMessage::Goodbye { node: id("a"), reason: "stopping".to_owned() }, 2_000);
         assert_eq!(news.goodbye.as_deref(), Some("stopping"));

@@ -139,7 +139,7 @@ mod tests {
     const S: u64 = 1_000_000;
 
     #[test]
-    fn whoever_is_at_the_end_of_the_bar_follows_and_a_step_back_stands_still() {
+    fn slider_maximum_is_live_and_one_step_back_pauses() {
         let slider = Slider::new(70 * S, 100 * S, 60 * S);
         assert_eq!(slider.value_ms(Time::Following, 100 * S), slider.max_ms);
         assert_eq!(slider.turn(slider.max_ms), Turn::Follow);
@@ -151,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn who_goes_on_from_the_present_follows() {
+    fn playing_from_the_present_is_live_mode() {
         let behind = Time::going_on(90 * S, 100 * S);
         assert_eq!((behind, behind.at_us(103 * S)), (Time::Behind(10 * S), Some(93 * S)));
         assert_eq!(Time::going_on(100 * S, 100 * S), Time::Following);
     }
 
     #[test]
-    fn the_bar_says_which_moment_that_is_and_how_far_behind() {
+    fn labels_show_the_displayed_time_and_the_delay() {
         let now_us = 86_400 * S + 3_661 * S + 250_000;
         let words = |time: Time| time.words(now_us, 1_204, true);
         assert_eq!(words(Time::Following), ("01:01:01".into(), "now, following".into()));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn the_scale_ends_now_and_grows_in_round_steps() {
+    fn timeline_ends_at_the_present_and_has_fixed_lengths() {
         assert_eq!([0, 61 * S, 9_999 * S].map(span_us), [60 * S, 120 * S, 600 * S]);
         assert_eq!([100 * S, 70 * S, 0].map(|at| percent(at, 100 * S, 60 * S)), [100.0, 50.0, 0.0]);
     }

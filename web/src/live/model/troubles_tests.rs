@@ -66,7 +66,7 @@ fn records() -> Vec<IncidentView> {
 }
 
 #[test]
-fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
+fn any_two_records_are_shown_unchanged_without_loss_or_duplication() {
     let records = records();
     for pair @ [ours, theirs] in records.iter().flat_map(|a| records.iter().map(move |b| [a, b])) {
         let remembered = told_by(&pair.map(std::slice::from_ref));
@@ -108,7 +108,7 @@ fn whatever_two_nodes_remember_is_shown_as_they_told_it_and_nothing_is_lost() {
 }
 
 #[test]
-fn after_a_cut_each_side_says_whom_it_could_not_reach() {
+fn both_sides_of_a_partition_are_listed() {
     let [a, b] = ["a", "b"].map(|node| [down(node, (10, 30), "alive")]);
     check(
         &[&b, &a, &b],
@@ -120,7 +120,7 @@ fn after_a_cut_each_side_says_whom_it_could_not_reach() {
 }
 
 #[test]
-fn what_began_and_ended_together_is_one_trouble() {
+fn simultaneous_incidents_are_grouped() {
     let service = |name: &str, node| IncidentView {
         service: Some(name.into()),
         reason: "since 2030-01-01T00:00:10Z: full".into(),
@@ -140,7 +140,7 @@ fn what_began_and_ended_together_is_one_trouble() {
 }
 
 #[test]
-fn who_saw_all_of_an_incident_tells_it() {
+fn most_complete_record_of_an_incident_is_shown() {
     let c = |span| [down("c", span, "alive")];
     let cut = |witness, s| format!("{witness} could not reach c for {s} s: a cut or a freeze");
     check(&[&c((35, 36)), &c((10, 36))], &[&cut("b", 26)]);
@@ -150,19 +150,19 @@ fn who_saw_all_of_an_incident_tells_it() {
 }
 
 #[test]
-fn who_was_frozen_meanwhile_does_not_make_an_outage_longer() {
+fn frozen_witness_does_not_lengthen_an_outage() {
     let [frozen, awake] = [37, 17].map(|until_s| [down("c", (10, until_s), "restarted")]);
     check(&[&frozen, &awake], &["b could not reach c for 7.0 s, then it had restarted"]);
     check(&[&awake, &frozen], &["a could not reach c for 7.0 s, then it had restarted"]);
 }
 
 #[test]
-fn a_service_is_up_again_when_the_first_hears_of_it() {
+fn service_outage_ends_at_the_earliest_recorded_recovery() {
     check(&[&[db((10, 27), "up")], &[db((10, 13), "up")]], &["b saw db on c down for 3.0 s, then up"]);
 }
 
 #[test]
-fn what_one_node_tells_apart_stays_apart() {
+fn separate_incidents_from_one_witness_stay_separate() {
     let twice = [db((10, 11), "up"), db((12, 14), "up")];
     let expected = ["a saw db on c down for 2.0 s, then up", "a saw db on c down for 1.0 s, then up"];
     check(&[&twice, &twice], &expected);
@@ -172,7 +172,7 @@ fn what_one_node_tells_apart_stays_apart() {
 }
 
 #[test]
-fn a_goodbye_is_no_part_of_the_suspicion_before_it() {
+fn graceful_leave_is_separate_from_the_preceding_suspicion() {
     let left = |since_s| member("c", "left", (since_s, 0), "");
     check(
         &[&[member("c", "suspect", (10, 40), "left"), late(left(40))], &[left(30)]],
@@ -185,13 +185,13 @@ fn a_goodbye_is_no_part_of_the_suspicion_before_it() {
 }
 
 #[test]
-fn an_outage_of_a_service_is_one_line_however_often_a_witness_lost_sight_of_it() {
+fn service_outage_is_one_line_even_if_a_witness_repeatedly_lost_contact() {
     let own = [db((10, 20), GONE), late(db((30, 40), GONE)), late(db((50, 0), ""))];
     check(&[&own, &[db((10, 0), "")]], &["db on c has been down for 50 s"]);
 }
 
 #[test]
-fn an_outage_before_a_restart_does_not_take_the_place_of_the_one_after_it() {
+fn outage_before_a_restart_does_not_replace_the_outage_after_it() {
     let after = IncidentView { generation: Generation(2), ..late(db((30, 54), "up")) };
     check(
         &[&[after], &[db((26, 31), "restarted")]],
@@ -203,7 +203,7 @@ fn an_outage_before_a_restart_does_not_take_the_place_of_the_one_after_it() {
 }
 
 #[test]
-fn a_restart_is_one_line_also_if_one_witness_never_missed_the_member() {
+fn restart_is_one_line_even_if_one_witness_never_suspected_the_member() {
     let missed = [member("e", "suspect", (36, 37), "restarted")];
     for heard_s in [38, 59] {
         let heard = [down("e", (heard_s, heard_s), "restarted")];
@@ -213,7 +213,7 @@ fn a_restart_is_one_line_also_if_one_witness_never_missed_the_member() {
 }
 
 #[test]
-fn who_slept_through_a_goodbye_tells_no_second_restart() {
+fn witness_that_missed_a_graceful_leave_adds_no_second_restart() {
     let heard = [down("e", (40, 40), "restarted")];
     check(&[&heard], &["a noticed that e had restarted"]);
     check(
@@ -223,7 +223,7 @@ fn who_slept_through_a_goodbye_tells_no_second_restart() {
 }
 
 #[test]
-fn what_was_over_stays_when_its_witness_is_gone_and_what_lasted_does_not() {
+fn only_closed_incidents_outlive_their_witness() {
     let own = [down("c", (50, 0), "")];
     let mut remembered = told_by(&[&own, &[down("c", (5, 0), ""), down("d", (10, 20), "alive")]]);
     for witness in ["b", "w"] {
@@ -249,7 +249,7 @@ fn what_was_over_stays_when_its_witness_is_gone_and_what_lasted_does_not() {
 }
 
 #[test]
-fn of_a_service_behind_a_cut_only_the_last_word_is_known() {
+fn unreachable_service_shows_its_last_known_state() {
     check(&[&[db((10, 46), GONE)]], &["db on c: down when a lost touch with c"]);
     check(
         &[&[down("c", (9, 0), ""), db((10, 0), "")]],
@@ -258,7 +258,7 @@ fn of_a_service_behind_a_cut_only_the_last_word_is_known() {
 }
 
 #[test]
-fn the_oldest_members_tell_what_was_before_the_observed_one_started() {
+fn oldest_members_supply_incidents_from_before_the_observed_node_started() {
     let own = [late(down("c", (40, 0), "")), down("d", (45, 55), "restarted")];
     let d = "a could not reach d for 10 s, then it had restarted";
     check(&[&own], &["c is down, missed by a for at least 20 s", d]);

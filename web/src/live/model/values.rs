@@ -120,7 +120,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn json_is_json_and_the_rest_is_text() {
+    fn input_is_parsed_as_json_or_else_as_a_string() {
         let check = |typed: &str, expected: Value| assert_eq!(value_from(typed), expected.into(), "{typed}");
         check("hello world", json!("hello world"));
         check("\"hello\"", json!("hello"));
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_has_another_reading_only_if_that_differs() {
+    fn additional_search_forms_exist_only_if_they_differ() {
         let read = |value: Value| readings(&value.into()).collect::<Vec<_>>();
         assert_eq!(read(json!({ "a": "b" })), [r#"{"a":"b"}"#]);
         assert_eq!(read(json!("one\ntwo")), ["one\ntwo", "one↵two"]);
@@ -149,14 +149,14 @@ mod tests {
     }
 
     #[test]
-    fn long_json_is_indented_as_everybody_does_it() {
+    fn long_json_is_indented_like_serde_json() {
         let value = json!({ "a\"{,": ["x:\\", {}, [], [1, { "b": null }]], "long": "y".repeat(UNINDENTED_BYTES_MAX) });
         assert_eq!(indented(&value.clone().into()), Some(format!("{value:#}")));
         assert_eq!([json!([1, 2]), value["long"].clone()].map(|short| indented(&short.into())), [None, None]);
     }
 
     #[test]
-    fn what_is_shown_can_be_typed_and_is_the_same_value() {
+    fn displayed_value_round_trips_through_input() {
         let check = |value: Value, expected: &str| {
             let value = value.into();
             assert_eq!(shown(&value), expected);

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_is_told_from_the_writer_on() {
+    fn path_is_described_from_the_writer() {
         let way = way(&measure());
         assert_eq!(way, "a wrote it; b got it from a; c got it from b.");
         let view = view(Status::Alive);
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn who_had_it_from_the_same_is_named_together_whatever_the_clocks_say() {
+    fn members_are_grouped_by_sender_regardless_of_timestamps() {
         let members = ('b'..='y').map(|name| id(&name.to_string()));
         let mut measure = Measure::new(1, "k".to_owned(), id("a"), 900, 1_000).among(members, 1);
         measure.take(&id("a"), Ok(ArrivalView { from: None, ..told(1_000, "a") }));
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn of_who_lacks_it_only_what_is_known_is_told() {
+    fn missing_write_is_explained_only_with_known_reasons() {
         let alive = view(Status::Alive);
         assert_eq!(
             of("d", &alive),
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_is_not_followed_beyond_a_restart_of_its_writer() {
+    fn polling_stops_when_the_writer_restarts() {
         let (mut view, mut again) = (view(Status::Alive), status("a", 1));
         view.around.measured = Some(Rc::new(measure()));
         again.generation.0 += 1;
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_off_is_who_no_holder_has_a_link_with() {
+    fn member_without_a_link_to_any_holder_is_reported() {
         let mut view = view(Status::Alive);
         let members = Rc::make_mut(&mut view.members);
         Rc::make_mut(members.get_mut(&id("d")).expect("d should be a member")).view.linked = false;
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limiter_that_denied_since_the_write_is_named() {
+    fn throttling_since_the_write_is_reported() {
         let mut view = view(Status::Alive);
         let denied = |node: &str, at_us| TraceRecord {
             at: Instant::from_micros(at_us),

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn members_configuration_store_and_latency_are_taken_along() {
+    fn handoff_copies_members_configuration_entries_and_latency() {
         let mut view = View::default();
         assert_eq!(handover(&view), None);
         let tuning = Tuning { strategy: Strategy::Plumtree, fanout: 3, ..Tuning::default() };

@@ -62,7 +62,7 @@ mod tests {
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
-    fn a_zone_tells_the_round_trip_to_its_living_members() {
+    fn zone_round_trip_time_uses_only_alive_members() {
         let far =
             |name, status| MemberView { tags: [(TAG.into(), "us".into())].into(), ..member(name, status) };
         let mut view = View::default();

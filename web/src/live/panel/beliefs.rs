@@ -184,7 +184,7 @@ mod tests {
     use crate::live::fixtures::id;
 
     #[test]
-    fn agreement_and_dispute_are_told_in_words() {
+    fn summary_reports_agreement_and_disagreement() {
         let belief = |of: &[(&str, Status)]| {
             let of = Rc::new(of.iter().map(|(name, status)| (id(name), *status)).collect());
             Rc::new(Belief { of, linked: Rc::default(), at_ms: 0, error: None })
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_answer_is_named_and_its_old_word_does_not_count() {
+    fn unresponsive_member_is_named_and_its_stale_list_is_ignored() {
         let belief = |status, error: Option<&str>| {
             let of = Rc::new(Map::from_iter([(id("b"), status)]));
             Rc::new(Belief { of, linked: Rc::default(), at_ms: 0, error: error.map(str::to_owned) })

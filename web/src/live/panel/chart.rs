@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn scales_are_round_and_hold_the_largest() {
+    fn scale_has_round_steps_and_covers_the_largest_value() {
         let cases = [
             (0.0, 1.0),
             (0.7, 1.0),
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_breaks_the_line_and_is_told() {
+    fn gap_splits_the_line_and_is_shaded() {
         let (lines, gaps) = laid(&[Some(1.0), Some(2.0), None, None, Some(3.0), None], SIZE);
         let sizes: Vec<_> = lines.iter().map(Vec::len).collect();
         assert_eq!(sizes, [1, 2], "the newest segment is first");
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_lies_inside_whatever_the_size() {
+    fn points_stay_inside_the_plot_at_any_size() {
         let values: Vec<_> = (0..500).map(|at| Some(f64::from(at))).collect();
         for (width, height) in [(400.0, 100.0), (10.0, 10.0), (0.0, 0.0)] {
             let Plot { left, right, top, bottom, .. } = plot((width, height));
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_a_chart_too() {
+    fn empty_series_has_no_lines_or_gaps() {
         assert_eq!(laid(&[], SIZE), (vec![], vec![]));
     }
 }

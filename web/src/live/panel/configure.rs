@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_changed_is_asked_for() {
+    fn only_changed_fields_are_sent() {
         let changes = |edits: &[Edit]| changes(LimiterConfig::default(), edits);
         let check =
             |edits: &[Edit], name: &str, value| assert_eq!(changes(edits), Ok(json!({ name: value })));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn all_members_get_all_that_the_form_shows() {
+    fn applying_to_all_members_sends_unchanged_fields_too() {
         let tuning = Tuning { fanout: 3, limiter: LimiterConfig::RIAK, ..Tuning::default() };
         let before = Draft::new(&tuning, Some("info"));
         let sent = Draft { everywhere: true, ..before.clone() }
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limiter_in_use_is_shown_and_left_as_it_is() {
+    fn current_limiter_is_shown_and_not_sent_if_unchanged() {
         let setup = Draft::new(&Tuning { limiter: LimiterConfig::RIAK, ..Tuning::default() }, None).setup;
         let shown = (setup.limiter, setup.text(Field::Tokens), setup.text(Field::Refill));
         assert_eq!(shown, (LimiterKind::Window, "45", "10"));

@@ -170,7 +170,7 @@ mod tests {
     use rumormill_core::{Instant, TraceRecord};
 
     #[test]
-    fn lines_that_say_the_same_one_after_another_are_one() {
+    fn consecutive_identical_events_are_merged() {
         let record = |at, number| {
             let event = TraceEvent::Node(Event::Round { number });
             TraceRecord { at: Instant::from_micros(at), node: None, event }

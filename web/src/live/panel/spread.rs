@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_measured_is_compared_no_finer_than_the_clocks_allow() {
+    fn comparison_with_the_prediction_respects_the_clock_error() {
         let all = measure(&[400, 900, 700]);
         let words = |low, high| verdict(&all, Some(&band(low, high)), true, false);
         assert!(words(500, 1_000).ends_with("That is as predicted."), "{}", words(500, 1_000));
@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_whose_times_cannot_be_is_slow_and_no_more() {
+    fn extreme_arrival_times_do_not_overflow() {
         let mut measure = measure(&[400, 900]);
         let told = ArrivalView {
             at_us: Some(u64::MAX),
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_latency_measured_again_is_no_other_cluster() {
+    fn small_latency_change_counts_as_the_same_setup() {
         let setup =
             |ms: &str, nodes: &str| Setup::default().with(Field::Latency, ms).with(Field::Nodes, nodes);
         assert!(is_like(&setup("1.00", "5"), &setup("1.20", "5")));

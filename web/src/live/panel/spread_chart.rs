@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn the_measured_curve_is_made_of_steps_and_the_band_is_closed() {
+    fn measured_curve_is_stepped_and_the_band_is_closed() {
         let chart = paths(&[(0, 0.25), (900, 0.5), (1_800, 1.0)], 0, Some(&band()), true);
         assert_eq!(chart.end_us, 2_000);
         assert_eq!(chart.measured, "M0.0 750.0L450.0 750.0L450.0 500.0L900.0 500.0L900.0 0.0L1000.0 0.0");
@@ -80,14 +80,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_band_or_an_arrival_there_is_still_a_chart() {
+    fn chart_is_laid_out_without_a_band_or_arrivals() {
         let chart = paths(&[(0, 0.25)], 0, None, false);
         assert_eq!((chart.band.as_str(), chart.measured.as_str()), ("", "M0.0 750.0"));
         assert_eq!(paths(&[], 0, None, false).measured, "");
     }
 
     #[test]
-    fn what_clocks_cannot_tell_is_an_area_around_the_steps() {
+    fn clock_error_is_drawn_as_an_area_around_the_curve() {
         let chart = paths(&[(0, 0.5), (900, 1.0)], 100, Some(&band()), true);
         let area = "M0.0 500.0L400.0 500.0L400.0 0.0L1000.0 0.0L1000.0 0.0L500.0 0.0L500.0 500.0L0.0 500.0Z";
         assert_eq!((chart.end_us, chart.doubt.as_str()), (2_000, area));
@@ -99,13 +99,13 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_cannot_be_is_drawn_as_the_latest() {
+    fn maximum_arrival_time_is_drawn_at_the_right_edge() {
         let chart = paths(&[(0, 0.5), (u64::MAX, 1.0)], 0, Some(&band()), true);
         assert_eq!((chart.end_us, chart.measured.ends_with("L1000.0 0.0")), (u64::MAX, true), "{chart:?}");
     }
 
     #[test]
-    fn a_far_longer_prediction_does_not_squeeze_the_measurement() {
+    fn long_prediction_is_clipped_to_keep_the_measurement_visible() {
         let slow = Band { took_us: Some([1_000_000; 3]), ..band() };
         assert_eq!(paths(&[(0, 0.5), (900, 1.0)], 0, Some(&slow), true).end_us, 6_000);
         assert_eq!(paths(&[(0, 0.5)], 0, Some(&slow), false).end_us, 1_111_111);

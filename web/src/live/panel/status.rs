@@ -191,7 +191,7 @@ mod tests {
     use crate::live::fixtures::{member, own, reported, snapshot, status};
 
     #[test]
-    fn all_is_well_only_where_no_member_and_no_service_is_in_trouble() {
+    fn status_is_good_only_if_all_members_and_services_are_up() {
         let chip = |others: &[Status], services_not_up| {
             let mut members = vec![own("a"), reported("b", 5, 0)];
             members.extend(["c", "d"].iter().zip(others).map(|(name, status)| member(name, *status)));
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn right_after_a_write_nobody_is_said_to_lack_it() {
+    fn members_are_not_reported_out_of_sync_right_after_a_write() {
         let mut view = View::default();
         view.apply(snapshot(10_000_000, status("a", 5), vec![own("a"), reported("b", 5, 0)]), 1_000);
         let mut rows = knowledge::rows(&view, 1_000);

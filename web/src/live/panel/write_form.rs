@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn an_edited_value_expires_when_the_old_one_would_have() {
+    fn edited_value_keeps_its_remaining_ttl() {
         let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
         let (draft, view) = (Draft::editing(&lease, 0), holding(lease));
         assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_to_live_that_somebody_else_gave_or_took_is_a_change() {
+    fn ttl_added_or_removed_by_another_client_is_a_conflict() {
         let views = [None, Some(90_000_000)].map(|expires_us| EntryView { expires_us, ..entry("k", 1) });
         for (before, now) in [(0, 1), (1, 0)] {
             let (mut draft, view) = (Draft::editing(&views[before], 0), holding(views[now].clone()));
@@ -496,14 +496,14 @@ mod tests {
     }
 
     #[test]
-    fn a_value_in_place_of_conflicting_ones_settles_them() {
+    fn editing_a_multi_value_register_resolves_its_conflict() {
         let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]).into(), ..entry("k", 0) };
         let asked = Draft::editing(&conflict, 0).ask(&holding(conflict));
         assert_eq!(asked, Ok(Command::Put { key: "k".to_owned(), value: json!("a").into() }));
     }
 
     #[test]
-    fn long_json_is_edited_over_several_lines_and_stays_what_it_is() {
+    fn long_json_is_indented_for_editing_and_written_unchanged() {
         let value: Json = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 }).into();
         let entry = EntryView { value: value.clone(), ..entry("k", 0) };
         let mut draft = Draft::editing(&entry, 0);
@@ -512,7 +512,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_does_not_turn_json_into_a_text() {
+    fn typo_does_not_replace_json_with_a_string() {
         let view = holding(EntryView { value: json!({"id": 1}).into(), ..entry("k", 0) });
         let set = |key: &str, content| {
             let mut draft = draft(Verb::Set, "", content);
@@ -525,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn what_will_be_written_is_said_once_something_is_typed() {
+    fn hint_describes_the_value_that_will_be_written() {
         let set = |key: &str, value: &str| help(&draft(Verb::Set, key, value), true, &View::default());
         assert!(set("", " ").starts_with("A value is a text or JSON"));
         assert_eq!(set("k", ""), "Will be set to an empty text.");
@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn a_draft_asks_or_says_what_is_missing() {
+    fn draft_builds_a_command_or_rejects_invalid_input() {
         let view = View::default();
         let set = |key: &str, value: &str| draft(Verb::Set, key, value).ask(&view);
         let add = |key: &str, by: &str| draft(Verb::Add, key, by).ask(&view);
@@ -557,7 +557,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_write_that_was_not_done_a_change_is_still_told() {
+    fn conflict_is_still_detected_after_a_pending_or_rejected_write() {
         let mine = Draft { content: "2".to_owned(), ..Draft::editing(&entry("k", 1), 0) };
         for reply in [None, Some(Reply::Refused("too large".to_owned())), Some(Reply::Done(entry("k", 2)))] {
             let is_told = |now| {
@@ -578,7 +578,7 @@ mod tests {
     }
 
     #[test]
-    fn typing_in_the_key_field_forgets_no_change() {
+    fn retyping_the_key_does_not_hide_a_conflict() {
         let view = holding(entry("k", 2));
         for typed in [&["k"][..], &["k "], &["kx", "k"], &["", "k"]] {
             let mut draft = Draft::editing(&entry("k", 1), 0);
@@ -588,7 +588,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_else_has_written_meanwhile_is_told_before_it_is_replaced() {
+    fn concurrent_change_is_reported_before_it_is_overwritten() {
         let reads = |text: &str| holding(EntryView { value: json!(text).into(), ..entry("color ", 0) });
         let view = reads("green");
         let mut draft = draft(Verb::Set, "", "red");

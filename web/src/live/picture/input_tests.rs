@@ -22,7 +22,7 @@ fn rows_of(members: Vec<MemberView>) -> Vec<MemberRow> {
 }
 
 #[test]
-fn everyone_has_a_place_on_the_canvas_in_every_figure() {
+fn every_member_is_placed_inside_the_canvas() {
     let many: Vec<String> = (0..40).map(|at| format!("member-{at:02}")).collect();
     let others: Vec<(&str, Status)> = many.iter().map(|name| (name.as_str(), Status::Alive)).collect();
     for count in [0, 1, 4, 12, 40] {
@@ -41,7 +41,7 @@ fn everyone_has_a_place_on_the_canvas_in_every_figure() {
 }
 
 #[test]
-fn the_tree_goes_among_those_that_are_active_and_can_be_dialled() {
+fn tree_connects_only_active_members_with_an_address() {
     let tab = MemberView { address: None, ..member("b-tab", Status::Alive) };
     let rows = rows_of(vec![own("a"), tab, member("c", Status::Down), member("d", Status::Alive)]);
     let figure = Figure::new(ViewKind::Tree, cluster(&rows, Some(BINARY), None), (400.0, 300.0));
@@ -59,7 +59,7 @@ fn the_tree_goes_among_those_that_are_active_and_can_be_dialled() {
 }
 
 #[test]
-fn the_way_of_a_write_leads_from_who_wrote_it() {
+fn propagation_tree_is_rooted_at_the_writer() {
     let rows = rows(&[("b", Status::Alive), ("c", Status::Alive), ("d", Status::Alive)]);
     let mut measure = Measure::new(1, "k".to_owned(), id("a"), 0, 0);
     measure = measure.among(["b", "c", "d"].into_iter().map(id), 0);
@@ -76,7 +76,7 @@ fn the_way_of_a_write_leads_from_who_wrote_it() {
 }
 
 #[test]
-fn a_write_colours_those_who_had_it_unless_they_were_restarted_since() {
+fn members_with_the_write_are_marked_unless_they_restarted() {
     let restarted = MemberView { generation: rumormill_core::Generation(6), ..member("c", Status::Alive) };
     let members = vec![own("a"), member("b", Status::Alive), restarted, member("d", Status::Alive)];
     let (mut rows, mut view) = (rows_of(members.clone()), View::default());
@@ -93,7 +93,7 @@ fn a_write_colours_those_who_had_it_unless_they_were_restarted_since() {
 }
 
 #[test]
-fn names_stand_where_there_is_room() {
+fn names_are_truncated_to_fit() {
     let rows = rows(&[("a-rather-long-name", Status::Alive), ("c", Status::Alive)]);
     let ring = Figure::new(ViewKind::Ring, cluster(&rows, None, None), (520.0, 300.0));
     assert_eq!(ring.names[1].1, "a-rather-lo…");
@@ -129,7 +129,7 @@ fn shown(in_flight: &[InFlight], now_ms: f64, motion: Motion) -> Vec<Layer> {
 }
 
 #[test]
-fn each_member_has_the_shape_of_its_state() {
+fn member_symbol_reflects_its_state() {
     let layers = shown(&[], 0.0, Motion::Moving);
     assert_eq!(circles(&layers, Color::Ground, Ink::Fill), 3, "a, b and c are hollow");
     assert_eq!(circles(&layers, Color::Alive, Ink::Fill), 1, "c has a centre dot");
@@ -141,7 +141,7 @@ fn each_member_has_the_shape_of_its_state() {
 }
 
 #[test]
-fn who_has_what_is_asked_about_is_green_and_who_did_not_tell_is_neither() {
+fn symbols_distinguish_has_lacks_and_unknown() {
     let mut rows = mixed_rows();
     for (row, has) in rows.iter_mut().zip([
         WriteState::Has,
@@ -160,7 +160,7 @@ fn who_has_what_is_asked_about_is_green_and_who_did_not_tell_is_neither() {
 }
 
 #[test]
-fn a_message_is_seen_while_it_travels_and_arrives_before_its_answer_departs() {
+fn message_is_drawn_in_flight_and_arrives_before_its_response_departs() {
     let received = departure_ms(1_000.0, true);
     let sent = departure_ms(1_000.0, false);
     assert!(received + TRAVEL_MS <= sent);
@@ -170,7 +170,7 @@ fn a_message_is_seen_while_it_travels_and_arrives_before_its_answer_departs() {
 }
 
 #[test]
-fn nothing_travels_for_who_wants_stillness() {
+fn messages_do_not_move_with_reduced_motion() {
     let in_flight = InFlight { from: 1, to: 0, is_payload: false, departs_ms: 0.0 };
     let shown = |now_ms, motion| shown(&[in_flight], now_ms, motion);
     assert_eq!(shown(10.0, Motion::Still), shown(200.0, Motion::Still));
@@ -178,7 +178,7 @@ fn nothing_travels_for_who_wants_stillness() {
 }
 
 #[test]
-fn at_a_moment_of_the_past_what_was_sent_is_on_its_way_and_what_came_in_stands_there() {
+fn paused_view_draws_sent_messages_in_transit_and_received_ones_at_the_receiver() {
     let rows = mixed_rows();
     let figure = Figure::new(ViewKind::Ring, cluster(&rows, None, None), (400.0, 300.0));
     let (from, to) = (figure.layout.nodes[1], figure.layout.nodes[0]);
@@ -200,7 +200,7 @@ fn at_a_moment_of_the_past_what_was_sent_is_on_its_way_and_what_came_in_stands_t
 }
 
 #[test]
-fn messages_of_strangers_are_left_out() {
+fn messages_of_unknown_members_are_not_drawn() {
     let stray = InFlight { from: 77, to: 0, is_payload: true, departs_ms: 0.0 };
     assert_eq!(circles(&shown(&[stray], 1.0, Motion::Moving), Color::Fresh, Ink::Fill), 0);
 }

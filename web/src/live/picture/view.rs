@@ -354,7 +354,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arrows_walk_around_and_escape_leaves() {
+    fn arrow_keys_move_the_selection_and_escape_clears_it() {
         assert_eq!(step("ArrowRight", None, 3, 1), Some(Some(0)));
         assert_eq!(step("ArrowRight", Some(2), 3, 1), Some(Some(0)));
         assert_eq!(step("ArrowLeft", Some(0), 3, 1), Some(Some(2)));
