@@ -31,6 +31,9 @@ fn missing_key_fails_wherever_it_would_become_text() {
         "key('no') | chain([1]) | list",
         "key('no') | zip([1]) | list",
         "owners('job', key('no'))",
+        "range(1, key('no'))",
+        "[1, key('no')] | sum",
+        "[1, key('no')] | max",
     ];
     let accepted: Vec<String> = filtered
         .chain(others.map(str::to_owned))

@@ -27,6 +27,9 @@ const TEXT: [&str; 17] = [
     "urlencode",
 ];
 
+/// Filters that reduce a list to one value, which would be wrong without one of its items.
+const AGGREGATE: [&str; 3] = ["max", "min", "sum"];
+
 /// Filters that calculate with a number, and so round a [`Long`] to a float.
 const NUMERIC: [&str; 4] = ["abs", "float", "int", "round"];
 
@@ -54,7 +57,7 @@ pub(super) fn install(environment: &mut Environment<'_>) {
         require_defined(state, value)?;
         shell_quote(&as_json(value)?.unwrap_or_else(|| value.to_string()))
     });
-    for name in [&TEXT[..], &NUMERIC, &COLLECTION].concat() {
+    for name in [&TEXT[..], &AGGREGATE, &NUMERIC, &COLLECTION].concat() {
         environment.add_filter(name, move |state: &State, arguments: Rest<ValueOrKwargs>| {
             checked(name, state, arguments.into_values())
         });
@@ -68,7 +71,7 @@ fn checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value
         select_attribute(&mut built_in, &mut arguments)?;
     }
     for argument in &mut arguments {
-        if TEXT.contains(&name) || argument.is_kwargs() {
+        if TEXT.contains(&name) || AGGREGATE.contains(&name) || argument.is_kwargs() {
             require_complete(state, argument)?;
         } else {
             require_defined(state, argument)?;

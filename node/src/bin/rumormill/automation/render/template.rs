@@ -173,6 +173,10 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
     environment.add_function("node", move || {
         cluster(&data, |it| it.members.iter().find(|member| member.is_self).map(member).into())
     });
+    environment.add_function("range", |state: &mut State, arguments: Rest<Value>| {
+        arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
+        Value::from_function(minijinja::functions::range).call(state, &arguments)
+    });
     let data = shared.clone();
     environment.add_function("owners", move |state: &State, arguments: Rest<Value>| {
         arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
