@@ -19,7 +19,7 @@ use crate::support::exit::Exit;
 use config::{Config, Value, ValueKind};
 use rumormill_core::config::CLUSTER_BYTES_MAX;
 use rumormill_core::config::{AckLimit, CrashDetection};
-use rumormill_core::membership::metadata::{Metadata, read_tag};
+use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
 use rumormill_node::trust::CertificateFiles;
@@ -215,7 +215,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         listen: text("listen").unwrap_or_else(|| DEFAULT_LISTEN.to_owned()),
         advertise,
         join,
-        services: declared(&given, &tags)?,
+        services: declared(&given)?,
         tags,
         dns: text("dns"),
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
@@ -234,15 +234,10 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     })
 }
 
-/// Returns the configured services. Together with the tags, they must fit into the node's member record.
-fn declared(given: &Given, tags: &Tags) -> Result<Vec<Declared>, Invalid> {
+/// Returns the configured service instances.
+fn declared(given: &Given) -> Result<Vec<Declared>, Invalid> {
     let Some((list, origin)) = given.get("services") else { return Ok(Vec::new()) };
-    let invalid = |why: String| Invalid::new(origin, format!("'services': {why}"));
-    let declared = services::read(list).map_err(invalid)?;
-    let services = declared.iter().map(|declared| declared.service.clone()).collect();
-    let record = Metadata { tags: tags.clone().into(), services, ..Metadata::default() };
-    record.check().map_err(|error| invalid(error.to_string()))?;
-    Ok(declared)
+    services::read(list).map_err(|why| Invalid::new(origin, format!("'services': {why}")))
 }
 
 /// Returns the certificate files, if any are configured.
