@@ -7,13 +7,12 @@ mod message;
 mod udp;
 mod zone;
 
-use crate::cluster::snapshot;
 use crate::handle::{NodeHandle, Stopped};
 use message::Transport;
 use rumormill_api::DnsView;
 use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -21,6 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tracing::warn;
 use zone::Zone;
 
 /// Maximum number of TCP connections. Beyond it, the oldest is closed.
@@ -75,6 +75,14 @@ impl DnsServer {
             wait_until: Instant::now() + STARTUP_WAIT,
             cache: Mutex::new(Cache { changes, zone: None }),
         });
+        let host = node.address().host().to_owned();
+        if host.trim_matches(['[', ']']).parse::<IpAddr>().is_err() {
+            warn!(
+                host,
+                "this node advertises a host name, so DNS returns only an alias (CNAME) for it and its services, which \
+                 most programs cannot follow; set `advertise`, or each service's address, to an IP address"
+            );
+        }
         node.0.dns.get_or_init(|| self.local);
         tokio::spawn(async move {
             tokio::select! {
@@ -90,7 +98,7 @@ impl DnsServer {
 /// Returns the status of the node's DNS server, or `None` if it is not enabled.
 pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped> {
     let Some(listen) = node.0.dns.get() else { return Ok(None) };
-    let zone = Zone::new(&node.call(|driver| snapshot(driver)).await?);
+    let zone = Zone::new(&*node.catalog().await?);
     Ok(Some(DnsView { listen: listen.to_string(), left_out: zone.left_out.into_iter().collect() }))
 }
 
@@ -118,7 +126,7 @@ impl Responder {
         }
         let zone = match zone {
             Some(zone) => zone,
-            None => zone.insert(Zone::new(&self.node.call(|driver| snapshot(driver)).await.ok()?)),
+            None => zone.insert(Zone::new(&*self.node.catalog().await.ok()?)),
         };
         message::respond(query, transport, &message::Source { zone, ttl_s: self.ttl_s, is_ready })
     }

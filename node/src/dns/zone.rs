@@ -1,11 +1,12 @@
 //! Builds DNS records from members and services. This module performs no I/O.
 
-use crate::cluster::{self, healthiest, is_label, usable};
+use crate::cluster::{self, healthiest_instances, is_label, usable_instance};
 use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
-use rumormill_api::{ClusterView, MemberView, ServiceView};
-use rumormill_core::{Address, NodeId};
+use rumormill_api::{Catalog, InstanceView, MemberView};
+use rumormill_core::{Address, Health, NodeId, Status};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -25,23 +26,24 @@ pub(super) struct Zone {
 }
 
 impl Zone {
-    pub(super) fn new(cluster: &ClusterView) -> Self {
+    pub(super) fn new(catalog: &Catalog) -> Self {
+        let catalog = &*before_leaving(catalog);
         let mut zone = Self::default();
         zone.records.entry(APEX.clone()).or_default();
-        cluster.members.iter().for_each(|member| zone.add_node(member));
-        let mut services: BTreeMap<String, Vec<ServiceView>> = BTreeMap::new();
-        for service in &cluster.services {
+        catalog.members.iter().for_each(|member| zone.add_node(member));
+        let mut services: BTreeMap<String, Vec<InstanceView>> = BTreeMap::new();
+        for service in &catalog.instances {
             if !is_label(&service.name) {
                 zone.left_out.insert(format!("service '{}'", service.name));
-            } else if let Some(service) = usable(service) {
+            } else if let Some(service) = usable_instance(service) {
                 services.entry(service.name.to_ascii_lowercase()).or_default().push(service);
             } else {
                 zone.left_out
-                    .insert(format!("the address of service '{}' on '{}'", service.name, service.node));
+                    .insert(format!("the address of service '{}' on '{}'", service.id, service.node));
             }
         }
         for (label, instances) in services {
-            zone.add_service(&label, &healthiest(instances, cluster));
+            zone.add_service(&label, &healthiest_instances(instances, catalog));
         }
         zone
     }
@@ -59,12 +61,12 @@ impl Zone {
         }
     }
 
-    fn add_service(&mut self, label: &str, instances: &[ServiceView]) {
+    fn add_service(&mut self, label: &str, instances: &[InstanceView]) {
         let (mut hosts, mut ports) = (Vec::new(), Vec::new());
         for instance in instances {
             let Some(host) = instance.address.as_deref().and_then(host) else { continue };
             if let Some((port, target)) = instance.port.zip(self.target(instance, &host)) {
-                ports.push(RData::SRV(SRV::new(1, 1, port, target)));
+                ports.push(RData::SRV(SRV::new(1, weight(instance), port, target)));
             }
             hosts.push(host);
         }
@@ -81,7 +83,7 @@ impl Zone {
 
     /// Returns the target of an SRV record, which must not be an alias. It is the instance's host name, the
     /// node's name, or a name generated from the IP address.
-    fn target(&mut self, instance: &ServiceView, host: &RData) -> Option<Name> {
+    fn target(&mut self, instance: &InstanceView, host: &RData) -> Option<Name> {
         if let RData::CNAME(CNAME(name)) = host {
             return Some(name.clone());
         }
@@ -102,6 +104,27 @@ impl Zone {
         }
         self.records.entry(name).or_default().extend(records);
     }
+}
+
+/// Returns the catalog as if this node were not leaving. Its own clients then get the same answers until it exits,
+/// instead of caching that its instances do not exist.
+fn before_leaving(catalog: &Catalog) -> Cow<'_, Catalog> {
+    let mut catalog = Cow::Borrowed(catalog);
+    if let Some(at) = catalog.members.iter().position(|member| member.is_self && !member.status.is_active()) {
+        let Catalog { members, instances, .. } = catalog.to_mut();
+        members[at].status = Status::Alive;
+        for instance in instances.iter_mut().filter(|instance| instance.node == members[at].id) {
+            instance.health = instance.own_health().0;
+        }
+    }
+    catalog
+}
+
+/// Returns the weight of an instance's SRV record.
+fn weight(instance: &InstanceView) -> u16 {
+    let weights = instance.weights.unwrap_or_default();
+    let weight = if instance.health == Health::Up { weights.passing } else { weights.warning };
+    weight.try_into().unwrap_or(u16::MAX)
 }
 
 /// Returns the name of a node. Dots in its ID separate labels, as in the host name that it often contains.

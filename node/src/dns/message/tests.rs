@@ -124,3 +124,36 @@ fn node_that_is_not_ready_does_not_return_a_partial_list_of_instances() {
     assert_eq!(code("n00.node.rumormill.", "AAAA"), ResponseCode::NoError);
     assert_eq!(code("n01.node.rumormill.", "AAAA"), ResponseCode::ServFail);
 }
+
+#[test]
+fn leaving_node_answers_as_before_and_maintenance_is_never_a_fallback() {
+    let member = |id: &str| {
+        json!({ "id": id, "status": "leaving", "generation": 1, "incarnation": 1, "tags": {},
+            "address": "ws://10.0.0.1:7700/gossip", "is_self": id == "a", "linked": false })
+    };
+    let instance = |node: &str, name: &str, port: u16, health: &str| {
+        json!({ "node": node, "id": port.to_string(), "name": name, "health": "down", "reason": "", "tags": {},
+            "address": "10.0.0.1", "port": port, "reported": { "health": health, "reason": "" },
+            "weights": { "passing": 5, "warning": 2 }, "maintenance": (name == "held").then_some("upgrade") })
+    };
+    let services = [
+        instance("a", "shop", 81, "up"),
+        instance("a", "shop", 82, "down"),
+        instance("a", "slow", 83, "degraded"),
+        instance("a", "held", 84, "up"),
+        instance("b", "shop", 85, "up"),
+    ];
+    let catalog = json!({ "members": [member("a"), member("b")], "services": services });
+    let zone = Zone::new(&serde_json::from_value(catalog).expect("a catalog"));
+    for (name, kind, records) in [
+        ("shop.service.rumormill.", "SRV", "1 5 81 a.node.rumormill."),
+        ("slow.service.rumormill.", "SRV", "1 2 83 a.node.rumormill."),
+        ("held.service.rumormill.", "A", ""),
+        ("a.node.rumormill.", "A", "10.0.0.1"),
+        ("b.node.rumormill.", "A", ""),
+    ] {
+        let response = ask(&query(name, kind), Transport::Udp, &zone);
+        let answers = Vec::from_iter(response.answers.iter().map(|it| it.data.to_string())).join(", ");
+        assert_eq!((response.metadata.response_code, &*answers), (ResponseCode::NoError, records), "{name}");
+    }
+}

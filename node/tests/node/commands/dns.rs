@@ -116,20 +116,30 @@ fn formerr_for_a_malformed_option_has_an_opt_record() {
     assert_eq!((response.metadata.response_code, response.edns.is_some()), (ResponseCode::FormErr, true));
 }
 
+/// The response exceeds the usual limit for UDP, which does not apply to a client on the same machine.
 #[test]
-fn local_client_receives_a_response_of_the_size_that_it_offers() {
+fn all_256_instances_of_one_node_are_in_the_first_answer() {
     let dns = free_ports(1);
-    let services = |at: u8| {
-        format!(
-            "services: [{{name: shop, port: 81, address: {}.{}.{}.n{at}}}]",
-            "a".repeat(60),
-            "b".repeat(60),
-            "c".repeat(60)
-        )
+    let instance =
+        |at: u16| format!("{{name: shop, id: shop-{at}, address: 10.0.0.{}, port: {}}}", at / 2, 1_000 + at);
+    let services = Vec::from_iter((0..256).map(instance)).join(", ");
+    let _node = Fixture::new("dns-instances", &format!("dns: {dns}\nservices: [{services}]"));
+    let answers = |kind| {
+        until("the node to be ready", || {
+            let (code, answers) = look_up(&dns, "shop.service.rumormill.", kind);
+            (code != ResponseCode::ServFail).then_some(answers)
+        })
     };
-    let fixture = Fixture::new("dns-large", &format!("dns: {dns}\n{}", services(0)));
-    let _peers: Vec<_> = (1..7).map(|at| fixture.peer(&format!("dns-large-{at}"), &services(at))).collect();
-    until("all instances", || {
-        (look_up(&dns, "_shop._tcp.service.rumormill.", RecordType::SRV).1.len() == 7).then_some(())
-    });
+    let expected = (0..256).map(|at| format!("1 1 {} 0a0000{:02x}.addr.rumormill.", 1_000 + at, at / 2));
+    assert_eq!(answers(RecordType::SRV), Vec::from_iter(expected));
+    assert_eq!(answers(RecordType::A).len(), 128);
+    assert_eq!(look_up(&dns, "0a00007f.addr.rumormill.", RecordType::A).1, ["10.0.0.127"]);
+}
+
+#[test]
+fn advertised_host_name_causes_a_warning() {
+    let fixture = Fixture::new("dns-alias", "");
+    let run = "rumormill run --listen 127.0.0.1:0 --advertise http://localhost:1 --dns 127.0.0.1:0 --until-stdin-ends";
+    let log = fixture.run(&format!("{run} </dev/null 2>&1"));
+    assert!(log.contains("advertises a host name"), "{log}");
 }

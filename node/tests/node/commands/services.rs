@@ -119,3 +119,43 @@ fn owners_fails_while_node_is_joining() {
         Fixture::new("no-owner", &format!("join: ['http://{}']", silent.local_addr().expect("bound")));
     fixture.fails("rumormill owners x", 1, "the node is starting (no peer found yet)");
 }
+
+#[test]
+fn declared_instances_have_their_own_checks_and_reload_separately() {
+    let instance = |id: &str, port: u16| {
+        let script = format!("echo >>runs-{id}; [ {id} != b ]");
+        let check =
+            json!({ "command": ["sh", "-c", script], "interval_ms": 86_400_000, "timeout_ms": 60_000 });
+        json!({ "name": "shop", "id": id, "port": port, "labels": [format!("Host(`{id}`)")], "check": check })
+    };
+    let services = json!({ "services": [instance("a", 81), instance("b", 82), instance("c", 83)] });
+    let fixture = Fixture::new("declared-instances", &services.to_string());
+    let list = "{% for it in service('shop') %}{{ it.id }}:{{ it.port }}{{ it.labels }} {% endfor %}";
+    fixture.write("t", &format!("{list}of {{{{ services() | join(attribute='id') }}}}"));
+    let _render = fixture.spawn("exec rumormill render t file");
+    fixture.holds("file", r#"a:81["Host(`a`)"] c:83["Host(`c`)"] of abc"#);
+    fixture.fails("rumormill service remove c", 1, "configuration");
+    fixture.run("rumormill service add shop --port 80");
+
+    fixture.write("node.yaml", &json!({ "services": [instance("a", 81), instance("c", 84)] }).to_string());
+    signal(Signal::HUP, fixture.node.running.0.id());
+    fixture.holds("file", r#"a:81["Host(`a`)"] c:84["Host(`c`)"] shop:80[] of acshop"#);
+    assert_eq!([fixture.read("runs-a"), fixture.read("runs-c")], ["\n", "\n\n"]);
+}
+
+#[test]
+fn template_falls_back_to_all_unhealthy_instances_of_a_node() {
+    let fixture = Fixture::new("unhealthy-instances", "");
+    fixture.run("for id in a b; do rumormill service add shop --id $id --health down; done");
+    fixture.write("t", "{{ service('shop') | join(attribute='id') }}");
+    assert_eq!(fixture.run("rumormill render t -"), "ab");
+}
+
+#[test]
+fn host_name_as_a_declared_address_causes_a_warning() {
+    let services = "services: [{name: db, address: pg.example}, {name: shop, address: 10.0.0.9}]";
+    let fixture = Fixture::new("host-name-warning", services);
+    becomes(&fixture, "shop", "up", "");
+    until("the warning", || fixture.node.logged("pg.example"));
+    assert_eq!(fixture.node.logged("10.0.0.9"), None);
+}

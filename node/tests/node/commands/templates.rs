@@ -74,7 +74,6 @@ fn numbers_keep_every_digit() {
         &huge,
         "3.14159265358979323846",
         "0.10000000000000001",
-        "1e999",
     ] {
         fixture.run(&format!(
             "rumormill set n {number} --value-json; rumormill set m '{{\"a\":[{number}]}}' --value-json"

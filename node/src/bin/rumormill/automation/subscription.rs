@@ -7,7 +7,7 @@ use crate::args::Target;
 use crate::commands::connect::{client, explain};
 use crate::config::services::NOT_CHECKED;
 use rumormill_api::exact::{EntryView, WatchEvent};
-use rumormill_api::{ClusterView, ServiceView};
+use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
 use serde::de::DeserializeOwned;
@@ -88,20 +88,20 @@ pub(crate) async fn values<T: DeserializeOwned>(
 /// Watches the members and services and passes each view to `emit`. Returns only on an error that retrying cannot
 /// fix.
 ///
-/// A restart of the node is hidden. Views in which it is leaving are skipped, and afterwards its services keep their
+/// A restart of the node is hidden. Views in which it is leaving are skipped, and afterwards its instances keep their
 /// previous health until their first check has a result.
-pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(ClusterView)) -> anyhow::Error {
-    let mut local: Vec<ServiceView> = Vec::new();
-    let on_view = |mut view: ClusterView| {
+pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> anyhow::Error {
+    let mut local: Vec<InstanceView> = Vec::new();
+    let on_view = |mut view: Catalog| {
         let Some(node) = view.members.iter().find(|it| it.is_self && it.status.is_active()) else { return };
         let previous = std::mem::take(&mut local);
-        for service in view.services.iter_mut().filter(|service| service.node == node.id) {
-            if service.reason == NOT_CHECKED
-                && let Some(old) = previous.iter().find(|old| old.name == service.name)
+        for instance in view.instances.iter_mut().filter(|instance| instance.node == node.id) {
+            if instance.reason == NOT_CHECKED
+                && let Some(old) = previous.iter().find(|old| old.id == instance.id)
             {
-                (service.health, service.reason) = (old.health, old.reason.clone());
+                (instance.health, instance.reason) = (old.health, old.reason.clone());
             }
-            local.push(service.clone());
+            local.push(instance.clone());
         }
         emit(view);
     };

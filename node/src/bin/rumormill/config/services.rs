@@ -8,8 +8,9 @@ use crate::args::parse;
 use crate::support::https::{self, Tls};
 use anyhow::anyhow;
 use hyper::Uri;
-use rumormill_core::Service;
+use rumormill_core::membership::instance::INSTANCES_MAX;
 use rumormill_core::membership::metadata::read_tag;
+use rumormill_core::{Instance, Service};
 use rustls::pki_types::ServerName;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -30,10 +31,10 @@ const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
 /// The health reason of a service until its check has a result.
 pub(crate) const NOT_CHECKED: &str = "not checked yet";
 
-/// A configured service.
+/// A configured instance of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Declared {
-    pub(crate) service: Service,
+    pub(crate) instance: Instance,
     pub(crate) check: Option<Check>,
 }
 
@@ -57,10 +58,12 @@ pub(crate) enum Probe {
 #[serde(deny_unknown_fields, expecting = "a service, like {name: shop, port: 8080}")]
 struct ServiceFields {
     name: String,
+    id: Option<String>,
     address: Option<String>,
     port: Option<Whole<1, { u16::MAX as u64 }>>,
     #[serde(default)]
     tags: Vec<String>,
+    labels: Option<Vec<String>>,
     check: Option<CheckFields>,
 }
 
@@ -96,30 +99,36 @@ enum CommandLine {
     List(Box<[String]>),
 }
 
-/// Parses the list of services. An error names the invalid service.
+/// Parses the list of instances. An error names the invalid instance.
 pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
     let list: Vec<ServiceFields> =
         serde_path_to_error::deserialize(list).map_err(|error| error.to_string())?;
+    if list.len() > INSTANCES_MAX {
+        return Err(format!("a node can have at most {INSTANCES_MAX} instances"));
+    }
     let mut all: Vec<Declared> = Vec::new();
     for fields in list {
-        let name = fields.name.clone();
-        if all.iter().any(|other| other.service.name == name) {
-            return Err(format!("'{name}' is defined twice; service names must be unique on a node"));
+        let id = fields.id.as_ref().unwrap_or(&fields.name).clone();
+        if all.iter().any(|other| other.instance.id == id) {
+            return Err(format!("'{id}' is defined twice; give each instance on a node its own 'id'"));
         }
-        all.push(declared(fields).map_err(|why| format!("'{name}': {why}"))?);
+        all.push(declared(&id, fields).map_err(|why| format!("'{id}': {why}"))?);
     }
     Ok(all)
 }
 
-fn declared(fields: ServiceFields) -> anyhow::Result<Declared> {
-    let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>()?;
+fn declared(id: &str, fields: ServiceFields) -> anyhow::Result<Declared> {
+    let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>();
+    let tags = tags.map_err(|why| anyhow!("'tags': {why}; use 'labels' for free text"))?;
     let name = parse::service_name(&fields.name).map_err(anyhow::Error::msg)?;
     let address =
         fields.address.as_deref().map(parse::host).transpose().map_err(|why| anyhow!("'address': {why}"))?;
     let service =
         Service { address, port: fields.port.map(|port| port.0 as u16), tags, ..Service::new(&name) };
-    service.check()?;
-    Ok(Declared { service, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
+    let mut instance = Instance::new(service).with_id(id);
+    instance.labels = fields.labels;
+    instance.check()?;
+    Ok(Declared { instance, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
 }
 
 fn check(fields: CheckFields) -> Result<Check, String> {
@@ -214,6 +223,17 @@ mod tests {
             let why = read(&json!([{ "name": "shop", "check": check }])).expect_err(part);
             assert!(why.contains(part), "{why}");
         }
-        assert!(read(&json!([{ "name": "a" }, { "name": "a" }])).expect_err("two").contains("twice"));
+        let many = Vec::from_iter((0..=INSTANCES_MAX).map(|id| json!({ "name": "a", "id": id.to_string() })));
+        for (list, part) in [
+            (json!([{ "name": "a" }, { "name": "a" }]), "twice; give each instance on a node its own 'id'"),
+            (json!([{ "name": "a" }, { "name": "b", "id": "a" }]), "'a' is defined twice"),
+            (json!([{ "name": "a", "id": ".." }]), "'..': "),
+            (json!([{ "name": "a", "tags": ["Host(`a`)"] }]), "use 'labels'"),
+            (json!([{ "name": "a", "labels": ["\n"] }]), "label"),
+            (json!(many), "at most"),
+        ] {
+            let why = read(&list).expect_err(part);
+            assert!(why.contains(part), "{why}");
+        }
     }
 }

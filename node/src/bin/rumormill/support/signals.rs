@@ -16,7 +16,7 @@ pub(crate) enum Termination {
 pub(crate) struct Stops {
     terminations: Terminations,
     hangups: Hangups,
-    /// Which standard streams are terminals. Under `nohup`, none is.
+    /// Whether stdin, stdout and stderr are terminals. Under `nohup`, none is.
     terminals: [bool; 3],
 }
 

@@ -5,7 +5,7 @@
 
 use crate::args::Target;
 use crate::automation::subscription::{self, Mirror};
-use rumormill_api::ClusterView;
+use rumormill_api::Catalog;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -27,7 +27,7 @@ pub(super) struct Shared {
 pub(super) struct Data {
     /// The loaded keys, indexed by watched prefix.
     mirrors: BTreeMap<String, Mirror>,
-    cluster: Option<ClusterView>,
+    cluster: Option<Catalog>,
     reads: Reads,
 }
 
@@ -59,7 +59,7 @@ impl Data {
     }
 
     /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
-    pub(super) fn cluster(&mut self) -> Option<&ClusterView> {
+    pub(super) fn cluster(&mut self) -> Option<&Catalog> {
         self.reads.has_cluster = true;
         self.reads.is_incomplete |= self.cluster.is_none();
         self.cluster.as_ref()

@@ -11,9 +11,9 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
 use minijinja::{AutoEscape, Environment, Error, State, UndefinedBehavior, Value};
 use rumormill_api::exact::EntryView;
-use rumormill_api::{ClusterView, MemberView};
+use rumormill_api::{Catalog, InstanceView, MemberView, ServiceView};
 use rumormill_core::Address;
-use rumormill_node::cluster::instances;
+use rumormill_node::cluster::select;
 use rumormill_node::owners::owners;
 use serde_json::json;
 use std::path::Path;
@@ -164,9 +164,12 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
     });
     let data = shared.clone();
-    environment.add_function("service", move |name: &str| cluster(&data, |it| json!(instances(name, it))));
+    environment.add_function("service", move |name: &str| {
+        cluster(&data, |it| select(name, it).iter().map(instance).collect())
+    });
     let data = shared.clone();
-    environment.add_function("services", move || cluster(&data, |it| json!(it.services)));
+    environment
+        .add_function("services", move || cluster(&data, |it| it.instances.iter().map(instance).collect()));
     let data = shared.clone();
     environment.add_function("members", move || cluster(&data, |it| it.members.iter().map(member).collect()));
     let data = shared.clone();
@@ -185,8 +188,16 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
     });
 }
 
-fn cluster(data: &Shared, read: impl FnOnce(&ClusterView) -> serde_json::Value) -> Value {
+fn cluster(data: &Shared, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Value {
     data.lock().cluster().map_or(Value::UNDEFINED, |cluster| Serde(read(cluster)).into())
+}
+
+/// Returns the instance fields that templates can read. Each is always present, so that none is undefined.
+fn instance(instance: &InstanceView) -> serde_json::Value {
+    let mut fields = json!(ServiceView::from(instance.clone()));
+    fields["id"] = json!(instance.id);
+    fields["labels"] = json!(instance.labels.as_deref().unwrap_or_default());
+    fields
 }
 
 /// Returns the member fields that templates can read. These are limited to fields whose changes trigger a

@@ -1,80 +1,103 @@
-//! Publishes the services declared in the node's configuration and runs their health checks.
+//! Publishes the service instances declared in the node's configuration and runs their health checks.
 //!
 //! A result is published only if it differs from the previous one, so a stable service causes no gossip.
 
 mod probe;
 
 use crate::config::services::{Check, Declared, NOT_CHECKED};
+use futures_util::future::{join, join_all};
 use probe::Outcome;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
-use rumormill_core::{Health, Service};
-use rumormill_node::NodeHandle;
+use rumormill_core::{Health, Instance};
+use rumormill_node::cluster::address_warning;
+use rumormill_node::{InstanceError, NodeHandle};
+use std::collections::BTreeMap;
+use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::task::JoinHandle;
-use tokio::time::{MissedTickBehavior, interval};
-use tracing::error;
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tracing::{error, warn};
 
-/// The declared services, each with its health check task if it has a check.
+/// The declared instances by ID, each with its health check task if it has a check.
 #[derive(Default)]
-pub(crate) struct Checks(Vec<(Declared, Option<JoinHandle<()>>)>);
+pub(crate) struct Checks(BTreeMap<String, (Declared, Option<JoinHandle<()>>)>);
 
 impl Checks {
-    /// Replaces the set of declared services with `wanted`. Checks of unchanged services keep running.
+    /// Replaces the set of declared instances with `wanted`. Checks of unchanged instances keep running.
     pub(crate) async fn configure(&mut self, wanted: &[Declared], node: &NodeHandle) {
-        node.reserve_services(wanted.iter().map(|declared| declared.service.name.clone()));
-        let published: Vec<String> = self.0.iter().map(|(old, _)| old.service.name.clone()).collect();
-        for (old, task) in self.0.extract_if(.., |(old, _)| !wanted.contains(old)) {
-            task.inspect(JoinHandle::abort);
-            if wanted.iter().all(|new| new.service.name != old.service.name) {
-                // This fails only if the node has stopped, in which case it no longer publishes any service.
-                let _ = node.withdraw(&old.service.name).await;
-            }
-        }
-        for new in wanted {
-            if self.0.iter().any(|(old, _)| old == new) {
-                continue;
-            }
-            let Declared { service, check } = new.clone();
-            let is_published = match check {
-                None => publish(service.clone(), node).await,
-                // Keep the existing record until the new check has a result.
-                Some(_) if published.contains(&service.name) => true,
-                Some(_) => publish(service.clone().with_health(Health::Down, NOT_CHECKED), node).await,
+        node.reserve_services(wanted.iter().map(|declared| declared.instance.id.clone()));
+        let mut outdated: BTreeMap<_, _> =
+            self.0.extract_if(.., |_, (old, _)| !wanted.contains(old)).collect();
+        outdated.values().filter_map(|(_, task)| task.as_ref()).for_each(JoinHandle::abort);
+        let added: Vec<&Declared> =
+            wanted.iter().filter(|new| !self.0.contains_key(&new.instance.id)).collect();
+        let changed = added.iter().map(|new| outdated.remove(&new.instance.id).is_some());
+        let registrations: Vec<_> =
+            added.iter().zip(changed).map(|(new, is_changed)| add(new, is_changed, node)).collect();
+        // All requests are queued together, so that clients do not see a partly applied list. A removal fails only
+        // if the node has stopped.
+        let removals = outdated.keys().map(|id| node.deregister(id));
+        let (_, are_added) = unconstrained(join(join_all(removals), join_all(registrations))).await;
+        let count = added.len() as u32;
+        for ((new, _), position) in
+            added.into_iter().zip(are_added).filter(|(_, is_added)| *is_added).zip(1..)
+        {
+            let start = |check: Check| {
+                // All checks run immediately, but their later runs are spread over the interval.
+                let second = check.interval * position / count;
+                tokio::spawn(run(new.instance.clone(), check, second, node.clone()))
             };
-            if is_published {
-                self.0
-                    .push((new.clone(), check.map(|check| tokio::spawn(run(service, check, node.clone())))));
-            }
+            self.0.insert(new.instance.id.clone(), (new.clone(), new.check.clone().map(start)));
         }
     }
 }
 
-async fn run(service: Service, check: Check, node: NodeHandle) {
-    let mut ticks = interval(check.interval);
+/// Registers an instance that is new, or whose declaration has changed. Returns `true` on success.
+async fn add(Declared { instance, check }: &Declared, is_changed: bool, node: &NodeHandle) -> bool {
+    if let Some(warning) = instance.service.address.as_deref().and_then(address_warning) {
+        warn!(target: "rumormill::checks", service = instance.id, "{warning}");
+    }
+    match check {
+        None => register(instance, Health::Up, "", node).await,
+        // Keep the existing record until the new check has a result.
+        Some(_) if is_changed => true,
+        Some(_) => register(instance, Health::Down, NOT_CHECKED, node).await,
+    }
+}
+
+/// Runs a check immediately, again after `second`, and from then on at its interval.
+async fn run(instance: Instance, check: Check, second: Duration, node: NodeHandle) {
+    let mut ticks = interval_at(Instant::now() + second, check.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut last, mut failures) = (None, 0_u32);
     loop {
-        ticks.tick().await;
         let outcome = probe::run(&check).await;
         failures = if outcome.health == Health::Down { failures.saturating_add(1) } else { 0 };
         let is_tolerated = last.is_some() && (1..check.failures).contains(&failures);
-        if is_tolerated || last.as_ref() == Some(&outcome.cause) {
-            continue;
-        }
-        let reason = reason(&outcome, OffsetDateTime::now_utc());
-        if publish(service.clone().with_health(outcome.health, &reason), &node).await {
+        if !is_tolerated
+            && last.as_ref() != Some(&outcome.cause)
+            && register(&instance, outcome.health, &reason(&outcome, OffsetDateTime::now_utc()), &node).await
+        {
             last = Some(outcome.cause);
         }
+        ticks.tick().await;
     }
 }
 
-/// Publishes `service` and returns `true` on success. Retries without the reason, which may not fit in the
-/// node's member record.
-async fn publish(service: Service, node: &NodeHandle) -> bool {
-    let bare = Service { reason: String::new(), ..service.clone() };
-    let log = |why: &_| error!(target: "rumormill::checks", service = service.name, %why, "failed to publish the service");
-    node.publish(service.clone()).await.is_ok() || node.publish(bare).await.inspect_err(log).is_ok()
+/// Registers `instance` with the given health, and returns `true` on success.
+async fn register(instance: &Instance, health: Health, reason: &str, node: &NodeHandle) -> bool {
+    let mut current = instance.clone();
+    current.service = current.service.with_health(health, reason);
+    match node.register(current).await {
+        // A disk error concerns a stored instance that this one has replaced.
+        Ok(_) | Err(InstanceError::Disk(_)) => true,
+        Err(why) => {
+            error!(target: "rumormill::checks", service = instance.id, %why, "failed to publish the service");
+            false
+        }
+    }
 }
 
 /// Formats `outcome` as a valid health reason: a single line without control characters, truncated to the
@@ -91,6 +114,7 @@ fn reason(outcome: &Outcome, now: OffsetDateTime) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rumormill_core::Service;
 
     #[test]
     fn arbitrary_output_yields_valid_reason() {
