@@ -1,7 +1,10 @@
 //! Configures and starts a node. Starting validates the settings, binds the port, loads the data directory,
 //! and spawns the driver, the HTTP server and the background tasks.
 
+#[cfg(feature = "consul")]
+use crate::consul::ConsulServer;
 use crate::handle::{Inner, NodeHandle};
+use crate::http::frontend::{Frontend, bind};
 use crate::http::{self, Access, Authenticator, HostName, InvalidOrigin, KeySource, Origin, Page};
 use crate::net::address::{
     GOSSIP_PATH, InvalidAddress, OutOfReach, check_reach, is_link_local, join_address,
@@ -15,6 +18,8 @@ use crate::runtime::clock::{Clock, first_writer};
 use crate::runtime::disk::{CommitTask, Pace};
 use crate::runtime::driver::Driver;
 use crate::trust::{Certificate, CertificateError, CertificateFiles, Keys, Proofs, recall_revoked};
+use axum::Extension;
+use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::id::InvalidName;
@@ -29,7 +34,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::net::{TcpListener, lookup_host};
 use tracing::{error, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -397,6 +401,24 @@ impl NodeBuilder {
     /// # Errors
     /// Fails if a setting is invalid, the address cannot be bound, or the data directory cannot be opened.
     pub async fn start(self) -> Result<NodeHandle, StartError> {
+        Ok(self.launch(None).await?.0)
+    }
+
+    /// Like [`NodeBuilder::start`], but also serves the [Consul-compatible API](crate::consul) until the node stops.
+    ///
+    /// # Errors
+    /// Fails like [`NodeBuilder::start`]. If other machines can reach the address of `server`, the node needs
+    /// [cluster keys](Self::keys).
+    #[cfg(feature = "consul")]
+    pub async fn start_with_consul(self, server: ConsulServer) -> Result<NodeHandle, StartError> {
+        let cluster = self.cluster.clone().unwrap_or_else(|| DEFAULT_CLUSTER.to_owned());
+        let (node, frontend) = self.launch(Some(server.local_addr())).await?;
+        server.spawn(node.clone(), cluster, frontend);
+        Ok(node)
+    }
+
+    /// Starts the node. `adapter` is the address of an additional listener that gives access to the node.
+    async fn launch(self, adapter: Option<SocketAddr>) -> Result<(NodeHandle, Frontend), StartError> {
         let listen = self.listen.as_deref().unwrap_or(DEFAULT_LISTEN);
         let join = self.join.iter().map(|url| join_address(url)).collect::<Result<Vec<_>, _>>()?;
         let advertise = self.advertise.as_deref().map(join_address).transpose()?;
@@ -427,7 +449,9 @@ impl NodeBuilder {
                 Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket address is a valid host")
             }
         };
-        let protection = match (&self.keys, others_reach(local, &self.origins, &self.hosts)) {
+        let mut listeners = [local].into_iter().chain(adapter);
+        let exposure = listeners.find_map(|local| others_reach(local, &self.origins, &self.hosts));
+        let protection = match (&self.keys, exposure) {
             (Some(_), _) => Protection::Key,
             (None, None) => Protection::Loopback,
             (None, Some(_)) if self.insecure => Protection::None,
@@ -545,13 +569,21 @@ impl NodeBuilder {
         let for_commands = self.commands_key.filter(|_| protection == Protection::Loopback);
         let for_commands = for_commands.map(|file| KeySource::Commands(file, cluster.to_owned()));
         let lock = proofs.map(KeySource::Cluster).or(for_commands);
-        let router = http::router(handle.clone(), acceptor, access, authenticator, page);
+        let frontend = Frontend {
+            access: access.clone(),
+            authenticator: authenticator.clone(),
+            keys: lock.clone(),
+            metrics: Registry::new(),
+            _serving: serving.clone(),
+        };
+        let router = http::router(handle.clone(), acceptor, access, authenticator, page)
+            .layer(Extension(frontend.metrics.clone()));
         let stopped = stopping(handle.clone());
         tokio::spawn(async move {
             http::serve(listener, router, lock, stopped).await;
             drop(serving);
         });
-        Ok(handle)
+        Ok((handle, frontend))
     }
 }
 
@@ -581,13 +613,6 @@ async fn open_disk(
         error!(folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, Some(disk)))
-}
-
-/// Binds the address. IPv4 is preferred, because that is where clients look for `localhost`.
-async fn bind(listen: &str) -> io::Result<TcpListener> {
-    let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
-    places.sort_by_key(SocketAddr::is_ipv6);
-    TcpListener::bind(&places[..]).await
 }
 
 /// Describes the setting that makes the node reachable from other machines, if there is one.

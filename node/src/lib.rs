@@ -40,6 +40,8 @@ pub mod watch;
 pub mod services;
 pub mod cluster;
 pub mod owners;
+#[cfg(feature = "consul")]
+pub mod consul;
 #[cfg(feature = "dns")]
 pub mod dns;
 #[cfg_attr(not(semver_checks), doc(hidden))]

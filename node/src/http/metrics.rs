@@ -21,9 +21,11 @@ use std::time::SystemTime;
 pub(crate) async fn metrics(
     State(node): State<NodeHandle>,
     Extension(requests): Extension<Requests>,
+    Extension(adapters): Extension<Registry>,
 ) -> Result<impl IntoResponse, Failure> {
     let lost = node.0.log.as_ref().map(|log| log.dropped());
     let text = node.call(move |driver| render(driver, &requests, lost)).await?;
+    let text = text.and_then(|text| Ok(text + &TextEncoder::new().encode_to_string(&adapters.gather())?));
     let text = text.map_err(|error| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
         problem(status, "metrics", "Failed to collect metrics", error.to_string())

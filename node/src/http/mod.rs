@@ -12,6 +12,7 @@ mod codes;
 mod condition;
 mod config;
 mod authentication;
+pub(crate) mod frontend;
 mod gossip;
 mod authorization;
 mod keys;

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use tracing::warn;
 
 /// Maximum length of a host name in bytes (RFC 1035, section 2.3.4).
@@ -160,7 +160,7 @@ impl FromStr for HostName {
 }
 
 /// The access rules from a node's configuration.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
     /// Allowed origins in addition to the node's own.
     origins: Vec<Origin>,
@@ -168,7 +168,7 @@ pub(crate) struct Access {
     names: BTreeSet<Host>,
     /// The subset of `names` that comes from the `hosts` setting.
     hosts: BTreeSet<Host>,
-    logged: Mutex<BTreeSet<Refusal>>,
+    logged: Arc<Mutex<BTreeSet<Refusal>>>,
 }
 
 /// The kind of client that sent an admitted request.
@@ -219,7 +219,7 @@ impl Access {
         let names = own.chain(origins.iter().cloned()).map(|origin| origin.host);
         let hosts: BTreeSet<Host> = hosts.into_iter().map(|HostName(host)| host).collect();
         let names = names.chain(hosts.iter().cloned()).collect();
-        Self { origins, names, hosts, logged: Mutex::default() }
+        Self { origins, names, hosts, logged: Arc::default() }
     }
 
     /// Classifies the client of a request. `nodes` returns the members' addresses and is called only if they

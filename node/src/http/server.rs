@@ -148,11 +148,29 @@ pub(crate) async fn serve(
     lock: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
-    let files = usize::try_from(rlimit::limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-    let places = CONNECTIONS_MAX.min(files / 4);
+    serve_up_to(connection_limit(CONNECTIONS_MAX), listener, router, lock, stop).await;
+}
+
+/// Caps a listener's limit on admitted connections at a quarter of the open file limit.
+pub(super) fn connection_limit(wanted: usize) -> usize {
+    wanted.min(files_max() / 4)
+}
+
+fn files_max() -> usize {
+    usize::try_from(rlimit::limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX)
+}
+
+/// Like [`serve`], but admits up to `places` connections.
+pub(super) async fn serve_up_to(
+    places: usize,
+    listener: TcpListener,
+    router: Router,
+    lock: Option<KeySource>,
+    stop: impl Future<Output = ()>,
+) {
     let [known, tokens, watching] =
         [places, places * 3 / 4, places * 3 / 8].map(|places| Arc::new(Semaphore::new(places)));
-    let unauthenticated_max = STRANGERS_MAX.min(files / 8).max(1);
+    let unauthenticated_max = STRANGERS_MAX.min(files_max() / 8).max(1);
     let pools =
         Arc::new(Pools { known, tokens, watching, unauthenticated: Mutex::default(), unauthenticated_max });
     let (draining, drain) = watch::channel(false);

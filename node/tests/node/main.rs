@@ -5,6 +5,8 @@
 mod cluster;
 /// The command line, tested by running the binary.
 mod commands;
+/// The Consul-compatible API.
+mod consul;
 /// The HTTP API and metrics.
 mod http;
 /// The dashboard's files.

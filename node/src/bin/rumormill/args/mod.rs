@@ -270,6 +270,9 @@ pub(crate) struct RunArgs {
     /// Serve DNS for NAME.service.rumormill and NAME.node.rumormill on this address, such as 127.0.0.1:7753
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) dns: Option<String>,
+    /// Serve the Consul-compatible HTTP API on this address, such as 127.0.0.1:8500
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) consul: Option<String>,
     /// Tag that is visible to all members, such as zone=eu-1; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) tag: Vec<String>,

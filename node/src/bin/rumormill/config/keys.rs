@@ -5,6 +5,7 @@ use crate::args::parse;
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, STORE_BYTES_MAX};
+use rumormill_node::consul::DEFAULT_DATACENTER;
 use rumormill_node::suggest::suggest;
 use serde_json::{Value, json};
 
@@ -82,6 +83,9 @@ pub(crate) fn known() -> Vec<Key> {
         node("services", Allowed::Services, Some(json!([]))),
         node("dns", Allowed::Text, None),
         node("dns_ttl_s", Allowed::Number { min: 0, max: 86_400 }, Some(0.into())),
+        node("consul", Allowed::Text, None),
+        node("consul_datacenter", Allowed::Text, Some(DEFAULT_DATACENTER.into())),
+        node("consul_cas", Allowed::Bool, Some(false.into())),
         node("join_file", Allowed::Path, None),
         node("page", Allowed::Path, None),
         node("origins", Allowed::List("origins, such as https://gossip.example"), Some(json!([]))),

@@ -163,6 +163,7 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
         ("listen", "--listen", args.listen.clone()),
         ("advertise", "--advertise", args.advertise.clone()),
         ("dns", "--dns", args.dns.clone()),
+        ("consul", "--consul", args.consul.clone()),
         ("key_file", "--key-file", path(&args.key_file)),
         ("tls.cert", "--tls-cert", path(&args.tls_cert)),
         ("tls.key", "--tls-key", path(&args.tls_key)),

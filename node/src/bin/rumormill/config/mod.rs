@@ -50,6 +50,9 @@ pub(crate) struct Settings {
     pub(crate) services: Vec<Declared>,
     pub(crate) dns: Option<String>,
     pub(crate) dns_ttl_s: u32,
+    pub(crate) consul: Option<String>,
+    pub(crate) consul_datacenter: Option<String>,
+    pub(crate) consul_cas: bool,
     pub(crate) zone_tag: Option<String>,
     pub(crate) crash_detection: CrashDetection,
     pub(crate) ack_limit: AckLimit,
@@ -219,6 +222,9 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         tags,
         dns: text("dns"),
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
+        consul: text("consul"),
+        consul_datacenter: text("consul_datacenter"),
+        consul_cas: given.get("consul_cas").is_some_and(|(value, _)| value == true),
         zone_tag: text("zone_tag"),
         ack_limit: text("ack_limit").and_then(|word| word.parse().ok()).unwrap_or_default(),
         crash_detection: text("crash_detection").and_then(|word| word.parse().ok()).unwrap_or_default(),
@@ -291,13 +297,15 @@ fn origin(value: &Value) -> Option<&str> {
 /// Validates a string. The error describes the allowed values.
 type Check = fn(&str) -> Result<(), String>;
 
-/// Validates the node name, the cluster name and the listen addresses.
+/// Validates the names of the node, the cluster and the datacenter, and the listen addresses.
 fn check_texts(given: &Given) -> Result<(), Invalid> {
-    let checks: [(&str, Check); 4] = [
+    let checks: [(&str, Check); 6] = [
         ("name", name),
         ("cluster", cluster),
         ("listen", parse::host_and_port),
         ("dns", parse::host_and_port),
+        ("consul", parse::host_and_port),
+        ("consul_datacenter", datacenter),
     ];
     for (key, check) in checks {
         if let Some((value, origin)) = given.get(key) {
@@ -314,6 +322,12 @@ fn name(text: &str) -> Result<(), String> {
 
 fn cluster(text: &str) -> Result<(), String> {
     if (1..=CLUSTER_BYTES_MAX).contains(&text.len()) { Ok(()) } else { Err(ConfigError::Cluster.to_string()) }
+}
+
+fn datacenter(text: &str) -> Result<(), String> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_valid = !text.is_empty() && text.bytes().all(is_allowed);
+    if is_valid { Ok(()) } else { Err("it must consist of letters, digits, '-' and '_'".to_owned()) }
 }
 
 /// Checks that `read` accepts every string of a list.

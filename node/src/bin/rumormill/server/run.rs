@@ -7,6 +7,7 @@
 use super::checks::Checks;
 use super::{start_error, systemd};
 use crate::args::RunArgs;
+use crate::config::services::NOT_CHECKED;
 use crate::config::{self, Settings, known};
 use crate::support::key_file;
 use crate::support::key_file::Watched;
@@ -14,6 +15,7 @@ use crate::support::logs::Log;
 use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
 use rumormill_core::Address;
+use rumormill_node::consul::{ConsulServer, Pause};
 use rumormill_node::dns::DnsServer;
 use rumormill_node::trust::file::default_path;
 use rumormill_node::trust::{KeyFileError, Keys};
@@ -24,6 +26,9 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
+
+/// How long the Consul API waits for the first results of health checks. It is a check's default timeout.
+const FIRST_CHECKS_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) -> anyhow::Result<()> {
     let mut builder = Node::builder()
@@ -72,10 +77,15 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     }
     // Install the signal handlers first, so that a signal during startup is not lost.
     let (mut ends, mut hangups) = (signals::Terminations::new()?, signals::Hangups::new()?);
-    let node = start_with_dns(builder, &settings).await?;
+    let consul = bind_consul(&settings).await?;
+    let consul_pause = consul.as_ref().map(ConsulServer::pause);
+    let node = start_with_dns(builder, consul, &settings).await?;
     info!(target: "rumormill::run", node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
     let mut checks = Checks::default();
     checks.configure(&settings.services, &node).await;
+    if let Some(pause) = consul_pause {
+        tokio::spawn(resume_after_first_checks(pause, node.clone()));
+    }
     let ready = node.clone();
     tokio::spawn(async move {
         if ready.ready().await.is_ok() {
@@ -139,10 +149,44 @@ fn unsaved(error: FlushError) -> anyhow::Error {
     )
 }
 
+/// Binds the port of the Consul-compatible API, if it is enabled.
+async fn bind_consul(settings: &Settings) -> anyhow::Result<Option<ConsulServer>> {
+    let Some(listen) = &settings.consul else { return Ok(None) };
+    let mut server = ConsulServer::bind(listen).await.with_context(|| {
+        format!("cannot serve the Consul API on {listen} (choose another address with --consul)")
+    })?;
+    if let Some(datacenter) = &settings.consul_datacenter {
+        server = server.datacenter(datacenter);
+    }
+    Ok(Some(server.cas(settings.consul_cas)))
+}
+
+/// Ends the pause of the Consul API once the declared services have been checked. Until then they are reported as
+/// down, so a proxy would stop using them after every restart of the node.
+async fn resume_after_first_checks(_pause: Pause, node: NodeHandle) {
+    let checked = async {
+        let mut changes = node.catalog_changes().await.ok()?;
+        while node.local_instances().await.ok()?.iter().any(|it| it.service.reason == NOT_CHECKED) {
+            changes.next().await?;
+        }
+        Some(())
+    };
+    // A slow check must not keep clients from the rest of the API.
+    let _ = timeout(FIRST_CHECKS_WAIT, checked).await;
+}
+
 /// Starts the node and its DNS server. The DNS port is bound first, so that the node does not join its
 /// cluster and then exit.
-async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Result<NodeHandle> {
-    let Some(listen) = &settings.dns else { return builder.start().await.map_err(start_error::explain) };
+async fn start_with_dns(
+    builder: NodeBuilder,
+    consul: Option<ConsulServer>,
+    settings: &Settings,
+) -> anyhow::Result<NodeHandle> {
+    let start = async || match consul {
+        Some(consul) => builder.start_with_consul(consul).await,
+        None => builder.start().await,
+    };
+    let Some(listen) = &settings.dns else { return start().await.map_err(start_error::explain) };
     let dns = DnsServer::bind(listen).await;
     let dns =
         dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
@@ -153,7 +197,7 @@ async fn start_with_dns(builder: NodeBuilder, settings: &Settings) -> anyhow::Re
             "DNS is unauthenticated: anyone who can reach this address can look up nodes and services"
         );
     }
-    let node = builder.start().await.map_err(start_error::explain)?;
+    let node = start().await.map_err(start_error::explain)?;
     dns.start(&node, settings.dns_ttl_s).await?;
     Ok(node)
 }

@@ -1,0 +1,200 @@
+//! Blocking queries.
+//!
+//! Requests with an equal query share a [`Watcher`]. Its task evaluates the query after each relevant change, and wakes
+//! the requests only if the fingerprint differs. Nothing runs while nothing changes.
+
+use super::answer::Answer;
+use super::context::Context;
+use super::duration;
+use super::error::Error;
+use super::index::Index;
+use super::params::Params;
+use super::query::Query;
+use crate::handle::Stopped;
+use axum::http::StatusCode;
+use axum::response::Response;
+use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
+use prometheus::IntGauge;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::{self, Semaphore, SemaphorePermit, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+
+/// Consul's default and maximum for the parameter `wait`.
+const WAIT_DEFAULT: Duration = Duration::from_secs(5 * 60);
+const WAIT_MAX: Duration = Duration::from_secs(10 * 60);
+
+/// Minimum interval between two evaluations that changes cause. The first change is not delayed.
+const WAKEUP_INTERVAL_MIN: Duration = Duration::from_millis(20);
+
+/// Delay of the response to a request whose index is already outdated. It limits the request rate of a client that
+/// alternates between nodes with different data.
+const OUTDATED_DELAY: Duration = Duration::from_millis(20);
+
+pub(super) struct Blocking {
+    context: Arc<Context>,
+    watchers: Arc<Watchers>,
+    /// One permit for each request that may wait.
+    permits: Semaphore,
+    blocked_max: usize,
+}
+
+#[derive(Default)]
+struct Watchers(Mutex<HashMap<Query, Arc<Watcher>>>);
+
+struct Watcher {
+    query: Query,
+    /// The latest result. Each request holds a receiver.
+    latest: watch::Sender<Option<Answer>>,
+    /// The start time of the evaluation that produced `latest`. The lock is held during an evaluation.
+    evaluated_at: sync::Mutex<Option<Instant>>,
+}
+
+/// Counts a request as blocked until it is dropped.
+struct Blocked<'a> {
+    gauge: &'a IntGauge,
+    _permit: SemaphorePermit<'a>,
+}
+
+impl Blocking {
+    pub(super) fn new(context: Arc<Context>, blocked_max: usize) -> Self {
+        Self { context, watchers: Arc::default(), permits: Semaphore::new(blocked_max), blocked_max }
+    }
+
+    /// Responds to a read. If the request's index is current, waits for a change first.
+    pub(super) async fn read(&self, query: Query, params: &Params) -> Result<Response, Error> {
+        let wait = params.get("wait").map(|wait| duration::parse("wait", wait)).transpose()?;
+        let wait = wait.filter(|wait| !wait.is_zero()).unwrap_or(WAIT_DEFAULT).min(WAIT_MAX);
+        let known = params.get("index").map(Index::parse).transpose()?.flatten();
+        if params.has("consistent") {
+            if params.has("stale") {
+                return Err(Error::invalid("the parameters stale and consistent cannot be combined"));
+            }
+            self.context.metrics.consistent.inc();
+        }
+        let answer = match known.filter(|_| query.can_block()) {
+            Some(known) => self.wait_for_change(query, known.fingerprint(), wait).await?,
+            None => query.evaluate(&self.context).await?,
+        };
+        Ok(answer.respond(known))
+    }
+
+    /// Returns the result once its fingerprint differs from `known`, `wait` has elapsed or the node has left.
+    async fn wait_for_change(&self, query: Query, known: u32, wait: Duration) -> Result<Answer, Error> {
+        let arrived = Instant::now();
+        let (watcher, mut latest) = self.subscribe(query).await?;
+        // The watcher's task may lag behind, and a client must never receive data older than its last read.
+        watcher.refresh(&self.context, arrived).await?;
+        let differs = |answer: &Option<Answer>| answer.as_ref().is_some_and(|it| it.fingerprint != known);
+        if differs(&latest.borrow()) {
+            sleep(OUTDATED_DELAY).await;
+        }
+        // If the client came from a node that was slightly ahead, this node may have caught up by now.
+        if !differs(&latest.borrow()) {
+            let _blocked = self.block()?;
+            tokio::select! {
+                _ = async { latest.wait_for(differs).await.map(drop) } => {}
+                () = sleep_until(arrived + wait) => {}
+                _ = self.context.node.left() => {
+                    // If this fails, the last result is the best one available.
+                    let _ = watcher.refresh(&self.context, Instant::now()).await;
+                    sleep_until(arrived + OUTDATED_DELAY).await;
+                }
+            }
+        }
+        Ok(latest.borrow().clone().expect("the query has been evaluated"))
+    }
+
+    /// Returns the watcher for a query, starting it if necessary, and a receiver that keeps it running.
+    async fn subscribe(
+        &self,
+        query: Query,
+    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<Answer>>), Stopped> {
+        if let Some(watcher) = self.watchers.lock().get(&query) {
+            return Ok((watcher.clone(), watcher.latest.subscribe()));
+        }
+        let changes = query.changes(&self.context).await?;
+        let mut watchers = self.watchers.lock();
+        let watcher = watchers.entry(query.clone()).or_insert_with(|| {
+            let watcher =
+                Watcher { query, latest: watch::Sender::new(None), evaluated_at: sync::Mutex::new(None) };
+            let watcher = Arc::new(watcher);
+            tokio::spawn(watcher.clone().run(changes, self.context.clone(), self.watchers.clone()));
+            watcher
+        });
+        Ok((watcher.clone(), watcher.latest.subscribe()))
+    }
+
+    fn block(&self) -> Result<Blocked<'_>, Error> {
+        let permit = self.permits.try_acquire().map_err(|_| {
+            let text = format!(
+                "this node has reached its limit of {} blocking queries; retry later or use another node",
+                self.blocked_max
+            );
+            Error::new(StatusCode::TOO_MANY_REQUESTS, text)
+        })?;
+        let gauge = &self.context.metrics.blocked;
+        gauge.inc();
+        Ok(Blocked { gauge, _permit: permit })
+    }
+}
+
+impl Watcher {
+    /// Keeps the result current until no request needs it.
+    async fn run(
+        self: Arc<Self>,
+        changes: BoxStream<'static, ()>,
+        context: Arc<Context>,
+        watchers: Arc<Watchers>,
+    ) {
+        let mut changes = changes.fuse();
+        loop {
+            tokio::select! {
+                Some(()) = changes.next() => {
+                    context.metrics.wakeups.inc();
+                    // This fails only if the node is leaving or has stopped. The requests then get the last result.
+                    let _ = self.refresh(&context, Instant::now()).await;
+                    sleep(WAKEUP_INTERVAL_MIN).await;
+                }
+                () = self.latest.closed() => {
+                    // Requests subscribe under this lock, so none can join a watcher that is being removed.
+                    let mut watchers = watchers.lock();
+                    if self.latest.is_closed() {
+                        watchers.remove(&self.query);
+                        return;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Evaluates the query, unless an evaluation that started after `since` has completed in the meantime.
+    async fn refresh(&self, context: &Context, since: Instant) -> Result<(), Error> {
+        let mut evaluated_at = self.evaluated_at.lock().await;
+        if evaluated_at.is_some_and(|at| at > since) {
+            return Ok(());
+        }
+        let started = Instant::now();
+        let answer = self.query.evaluate(context).await?;
+        *evaluated_at = Some(started);
+        self.latest.send_if_modified(|latest| {
+            let fingerprint = answer.fingerprint;
+            latest.replace(answer).is_none_or(|previous| previous.fingerprint != fingerprint)
+        });
+        Ok(())
+    }
+}
+
+impl Watchers {
+    fn lock(&self) -> MutexGuard<'_, HashMap<Query, Arc<Watcher>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Blocked<'_> {
+    fn drop(&mut self) {
+        self.gauge.dec();
+    }
+}

@@ -1,0 +1,138 @@
+//! Admits each request, dispatches it to its endpoint, and records the outcome.
+
+use super::blocking::Blocking;
+use super::context::Context;
+use super::error::Error;
+use super::params::Params;
+use super::query::Query;
+use super::route::Route;
+use super::{agent, keys, registration, unsupported};
+use crate::http::frontend::Frontend;
+use crate::observability::log::warn_once;
+use crate::runtime::gate::Need;
+use crate::trust::{self, Credential};
+use axum::Json;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use rumormill_api::Role;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+use tracing::debug;
+
+/// Maximum size of a request body. It is Consul's limit on values, so that a client that sends such a value can finish
+/// sending it and then read the rejection.
+const BODY_BYTES_MAX: usize = 512 * 1_024;
+
+/// Time limit for receiving a request body, as in the native API.
+const BODY_TIMEOUT: Duration = Duration::from_secs(15);
+
+pub(super) struct Handler {
+    pub(super) context: Arc<Context>,
+    pub(super) frontend: Frontend,
+    pub(super) blocking: Blocking,
+}
+
+impl Handler {
+    pub(super) async fn handle(&self, request: Request) -> Response {
+        let (mut head, body) = request.into_parts();
+        let outcome = self.dispatch(&mut head, body).await;
+        // Log only the path, because the query string can contain a token.
+        let (metrics, method, path) = (&self.context.metrics, &head.method, head.uri.path());
+        if let Err(Error { feature: Some(feature), text, .. }) = &outcome {
+            metrics.unsupported.with_label_values(&[feature]).inc();
+            warn_once!(target: "rumormill_node::consul", "consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
+        }
+        let mut response = outcome.into_response();
+        response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+        metrics.requests.with_label_values(&[response.status().as_str()]).inc();
+        debug!(%method, path, code = response.status().as_u16(), "handled a Consul API request");
+        response
+    }
+
+    async fn dispatch(&self, head: &mut Parts, body: Body) -> Result<Response, Error> {
+        let context = &*self.context;
+        let (route, params) = (Route::parse(head.uri.path()), Params::parse(&head.uri)?);
+        move_token(head, &params)?;
+        let role = if head.method.is_safe() { Role::Read } else { Role::Write };
+        let need = route.as_ref().map_or(Need::Nothing, Route::need);
+        let credential = self.frontend.admit(&context.node, head, role, need).await?;
+        let route = route?;
+        if !route.methods().split(", ").any(|method| method == head.method) {
+            return Err(Error::wrong_method(route.methods()));
+        }
+        unsupported::check_scope(&params, &context.datacenter)?;
+        let node = &context.node;
+        Ok(match route {
+            Route::Key(name) if head.method == Method::PUT => {
+                Json(keys::put(context, &name, &params, &receive(body).await?).await?).into_response()
+            }
+            Route::Key(name) if head.method == Method::DELETE => {
+                Json(keys::delete(context, &name, &params).await?).into_response()
+            }
+            Route::Key(name) => {
+                self.read(Query::Keys(keys::Read::parse(name, &params)?), &params, credential).await?
+            }
+            Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, credential).await?,
+            Route::Agent(view) => Json(agent::read(context, &view).await?).into_response(),
+            Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
+            Route::Peers => Json(agent::leader(node).as_slice()).into_response(),
+            Route::Register => registration::register(node, &receive(body).await?).await?.into_response(),
+            Route::Deregister(id) => registration::deregister(node, &id).await?.into_response(),
+            Route::Maintenance(id) => registration::maintenance(node, &id, &params).await?.into_response(),
+            Route::Heartbeat(id, Some(health)) => {
+                let note = params.get("note").unwrap_or_default();
+                registration::heartbeat(node, &id, health, note).await?.into_response()
+            }
+            Route::Heartbeat(id, None) => {
+                registration::update(node, &id, &receive(body).await?).await?.into_response()
+            }
+        })
+    }
+
+    /// Responds to a read, unless the credential becomes invalid while the request is blocked.
+    async fn read(
+        &self,
+        query: Query,
+        params: &Params,
+        credential: Option<Credential>,
+    ) -> Result<Response, Error> {
+        tokio::select! {
+            biased;
+            () = trust::ended(credential) => Err(Error::denied("the token has expired or was revoked")),
+            response = self.blocking.read(query, params) => response,
+        }
+    }
+}
+
+/// Copies a token from the places where Consul's clients send it to the `Authorization` header, where the node's
+/// authentication expects it. `X-Consul-Token` takes precedence over a bearer token, and that over the parameter.
+fn move_token(head: &mut Parts, params: &Params) -> Result<(), Error> {
+    let authorization = head.headers.get(header::AUTHORIZATION).and_then(|value| value.as_bytes().get(..7));
+    let has_bearer = authorization.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "));
+    let in_header =
+        head.headers.get("x-consul-token").map(HeaderValue::as_bytes).filter(|token| !token.is_empty());
+    if let Some(token) = in_header.or(params.get("token").filter(|_| !has_bearer).map(str::as_bytes)) {
+        let bearer = HeaderValue::from_bytes(&[b"Bearer ", token].concat());
+        let bearer = bearer.map_err(|_| Error::denied("the token contains control characters"))?;
+        head.headers.insert(header::AUTHORIZATION, bearer);
+    }
+    Ok(())
+}
+
+async fn receive(body: Body) -> Result<Bytes, Error> {
+    match timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await {
+        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            let text = format!("the request body must not exceed {BODY_BYTES_MAX} bytes");
+            Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text))
+        }
+        Ok(Err(error)) => Err(Error::invalid(format!("failed to receive the request body: {error}"))),
+        Err(_) => Err(Error::new(StatusCode::REQUEST_TIMEOUT, "timed out receiving the request body")),
+    }
+}

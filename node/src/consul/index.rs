@@ -1,0 +1,86 @@
+//! The index of blocking queries.
+//!
+//! Consul's index is a position in its Raft log. Here it is `step × 2³² + fingerprint`. The fingerprint is a hash of the
+//! response, so it is equal on all nodes that have the same data. The step is one more than in the client's previous
+//! index, so the index rises for a client that sends it back. A node therefore keeps no state, and a client can move
+//! between nodes or outlive a restart.
+
+use super::error::Error;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// The largest step. It keeps the index below 10¹⁴, which JavaScript and Lua represent and print exactly.
+const STEP_MAX: u64 = (1 << 14) - 1;
+
+/// Returns the fingerprint of the content at a path. Nodes of different versions must agree on it.
+pub(super) fn fingerprint(path: &str, content: &[u8]) -> u32 {
+    xxh3_64_with_seed(content, xxh3_64(path.as_bytes())) as u32
+}
+
+/// An index. It is never 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Index(u64);
+
+impl Index {
+    /// Returns the index for a client that has sent none.
+    pub(super) fn first(fingerprint: u32) -> Self {
+        Self::at(1, fingerprint)
+    }
+
+    fn at(step: u64, fingerprint: u32) -> Self {
+        Self((step << 32) | u64::from(fingerprint))
+    }
+
+    /// Parses a client's index. Returns `None` for an integer that cannot be an index, such as 0 or -1.
+    pub(super) fn parse(text: &str) -> Result<Option<Self>, Error> {
+        let digits = text.strip_prefix('-').unwrap_or(text);
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(Error::invalid(format!("invalid index '{text}'; send the value of X-Consul-Index")));
+        }
+        Ok(text.parse().ok().filter(|index| *index > 0 && index >> 32 <= STEP_MAX).map(Self))
+    }
+
+    pub(super) fn fingerprint(self) -> u32 {
+        self.0 as u32
+    }
+
+    /// Returns the index to send to the client that sent this one.
+    pub(super) fn next(self, fingerprint: u32) -> Self {
+        if fingerprint == self.fingerprint() {
+            self
+        } else {
+            Self::at((self.0 >> 32) % STEP_MAX + 1, fingerprint)
+        }
+    }
+
+    pub(super) fn get(self) -> u64 {
+        self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_rises_with_each_change_until_the_step_wraps() {
+        let mut index = Index::first(u32::MAX);
+        for change in 1..STEP_MAX as u32 {
+            let next = index.next(u32::MAX - change);
+            assert!(next.get() > index.get() && next.get() < 100_000_000_000_000);
+            assert_eq!(Index::parse(&next.get().to_string()), Ok(Some(next)));
+            index = next;
+        }
+        assert_eq!(index.next(index.fingerprint()), index);
+        assert_eq!(index.next(0), Index::first(0));
+    }
+
+    #[test]
+    fn integers_out_of_range_count_as_absent() {
+        for text in ["0", "-1", "70368744177664", "99999999999999999999999"] {
+            assert_eq!(Index::parse(text), Ok(None), "{text}");
+        }
+        for text in ["-", "x", "1.0", "+1", " 1"] {
+            assert!(Index::parse(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The parameters in a request's query string.
+
+use super::error::Error;
+use axum::extract::Query;
+use axum::http::Uri;
+
+/// Not `Debug`, because a parameter can be a token.
+pub(super) struct Params(Vec<(String, String)>);
+
+impl Params {
+    pub(super) fn parse(uri: &Uri) -> Result<Self, Error> {
+        let Query(pairs) =
+            Query::try_from_uri(uri).map_err(|_| Error::invalid("the query string is malformed"))?;
+        Ok(Self(pairs))
+    }
+
+    /// Returns `true` if the parameter is present. As in Consul, even `recurse=false` enables recursion.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|(given, _)| given == name)
+    }
+
+    /// Returns the non-empty values of a parameter.
+    pub(super) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let values = self.0.iter().filter(move |(given, value)| given == name && !value.is_empty());
+        values.map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the first non-empty value of a parameter.
+    pub(super) fn get<'a>(&'a self, name: &'a str) -> Option<&'a str> {
+        self.all(name).next()
+    }
+
+    /// Returns the value of a boolean parameter, or `None` if it is absent or empty.
+    pub(super) fn boolean(&self, name: &str) -> Result<Option<bool>, Error> {
+        let parse = |text: &str| match text.to_ascii_lowercase().as_str() {
+            "true" | "t" | "1" => Ok(true),
+            "false" | "f" | "0" => Ok(false),
+            _ => Err(Error::invalid(format!("invalid value '{text}' for {name}; use true or false"))),
+        };
+        self.get(name).map(parse).transpose()
+    }
+}

@@ -1,0 +1,124 @@
+//! Maps a request's path to an endpoint.
+
+use super::error::Error;
+use super::unsupported;
+use crate::runtime::gate::Need;
+use percent_encoding::percent_decode_str;
+use rumormill_core::Health;
+
+/// An endpoint, with the key, name or ID from the path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Route {
+    Key(String),
+    Cluster(View),
+    Agent(AgentView),
+    Leader,
+    Peers,
+    Register,
+    Deregister(String),
+    Maintenance(String),
+    /// A heartbeat for a TTL check. Without a health in the path, the body contains it.
+    Heartbeat(String, Option<Health>),
+}
+
+/// An endpoint under `/v1/catalog` or `/v1/health`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum View {
+    Datacenters,
+    Nodes,
+    Node(String),
+    Services,
+    Service(String),
+    ServiceHealth(String),
+    ServiceChecks(String),
+    NodeChecks(String),
+    State(String),
+}
+
+/// An endpoint under `/v1/agent` that only reads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum AgentView {
+    Node,
+    Members,
+    Services,
+    Service(String),
+    Checks,
+}
+
+type Named = fn(String) -> Route;
+
+/// The endpoints whose path ends with a name or ID. The first matching prefix applies.
+const NAMED: [(&str, Named); 13] = [
+    ("catalog/node/", |name| Route::Cluster(View::Node(name))),
+    ("catalog/service/", |name| Route::Cluster(View::Service(name))),
+    ("health/service/", |name| Route::Cluster(View::ServiceHealth(name))),
+    ("health/checks/", |name| Route::Cluster(View::ServiceChecks(name))),
+    ("health/node/", |name| Route::Cluster(View::NodeChecks(name))),
+    ("health/state/", |state| Route::Cluster(View::State(state))),
+    ("agent/check/pass/", |id| Route::Heartbeat(id, Some(Health::Up))),
+    ("agent/check/warn/", |id| Route::Heartbeat(id, Some(Health::Degraded))),
+    ("agent/check/fail/", |id| Route::Heartbeat(id, Some(Health::Down))),
+    ("agent/check/update/", |id| Route::Heartbeat(id, None)),
+    ("agent/service/deregister/", Route::Deregister),
+    ("agent/service/maintenance/", Route::Maintenance),
+    ("agent/service/", |id| Route::Agent(AgentView::Service(id))),
+];
+
+impl Route {
+    /// Parses a path. The name at its end is decoded after the endpoint has been chosen, so it may contain `/`.
+    pub(super) fn parse(path: &str) -> Result<Self, Error> {
+        let endpoint = path.strip_prefix("/v1/").unwrap_or_default();
+        Ok(match endpoint {
+            "kv" => Self::Key(String::new()),
+            "catalog/datacenters" => Self::Cluster(View::Datacenters),
+            "catalog/nodes" => Self::Cluster(View::Nodes),
+            "catalog/services" => Self::Cluster(View::Services),
+            "agent/self" => Self::Agent(AgentView::Node),
+            "agent/members" => Self::Agent(AgentView::Members),
+            "agent/services" => Self::Agent(AgentView::Services),
+            "agent/checks" => Self::Agent(AgentView::Checks),
+            "agent/service/register" => Self::Register,
+            "status/leader" => Self::Leader,
+            "status/peers" => Self::Peers,
+            _ if let Some(key) = endpoint.strip_prefix("kv/") => {
+                Self::Key(decode(key)?.trim_start_matches('/').to_owned())
+            }
+            _ => match NAMED.iter().find_map(|(prefix, route)| Some((endpoint.strip_prefix(prefix)?, route)))
+            {
+                None => return Err(unsupported::endpoint(path)),
+                Some(("", _)) => {
+                    return Err(Error::invalid(format!("{path} must be followed by a name or ID")));
+                }
+                Some((name, route)) => route(decode(name)?),
+            },
+        })
+    }
+
+    /// Returns the allowed methods, as in an `Allow` header.
+    pub(super) fn methods(&self) -> &'static str {
+        match self {
+            Self::Key(_) => "GET, PUT, DELETE",
+            Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => "GET",
+            Self::Register | Self::Deregister(_) | Self::Maintenance(_) | Self::Heartbeat(..) => "PUT",
+        }
+    }
+
+    /// Returns what the endpoint requires of the first sync.
+    pub(super) fn need(&self) -> Need {
+        match self {
+            // An incomplete list would make a proxy drop its routes.
+            Self::Key(_) | Self::Cluster(_) => Need::Ready,
+            Self::Leader | Self::Peers => Need::Nothing,
+            Self::Agent(_)
+            | Self::Register
+            | Self::Deregister(_)
+            | Self::Maintenance(_)
+            | Self::Heartbeat(..) => Need::Revocations,
+        }
+    }
+}
+
+fn decode(text: &str) -> Result<String, Error> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    Ok(decoded.map_err(|_| Error::invalid("the path must be percent-encoded UTF-8"))?.into_owned())
+}

@@ -1,0 +1,128 @@
+//! The native API's access rules, TLS and connection limits, for an adapter that serves another HTTP API on its own
+//! port.
+
+#![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
+
+use super::authentication::{Authenticator, KeySource};
+use super::authorization::{self, Permissions};
+use super::origin::{self, Access, Refusal};
+use super::page;
+use super::problem::Failure;
+use super::server::{self, Admission};
+use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
+use crate::trust::Credential;
+use crate::write::ChangeError;
+use axum::Router;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::middleware::map_response;
+use axum::response::{IntoResponse, Response};
+use prometheus::Registry;
+use rumormill_api::Role;
+use std::io;
+use std::net::SocketAddr;
+use tokio::net::{TcpListener, lookup_host};
+use tokio::sync::watch;
+
+/// The parts of a node's HTTP server that an adapter shares.
+#[derive(Debug)]
+pub(crate) struct Frontend {
+    pub(crate) access: Access,
+    pub(crate) authenticator: Authenticator,
+    pub(crate) keys: Option<KeySource>,
+    /// Metrics that the node appends to `/metrics`.
+    pub(crate) metrics: Registry,
+    /// A shutdown waits until this is dropped.
+    pub(crate) _serving: watch::Sender<()>,
+}
+
+/// The reason that a request was not admitted.
+#[derive(Debug)]
+pub(crate) enum Rejection {
+    /// The `Host` header is invalid.
+    Malformed(String),
+    /// The client's credential, origin or host name does not allow the request.
+    Denied(String),
+    /// The node is not ready, or has stopped.
+    Unavailable(ChangeError),
+    /// The listener has reached its connection limit.
+    Full,
+}
+
+impl Frontend {
+    /// Admits a request that requires `role`, and waits for the first sync as `need` requires. Returns the client's
+    /// credential, or `None` if the cluster has no key.
+    pub(crate) async fn admit(
+        &self,
+        node: &NodeHandle,
+        request: &Parts,
+        role: Role,
+        need: Need,
+    ) -> Result<Option<Credential>, Rejection> {
+        // Read before the token is checked: a token that passes while the gate is closed must be checked again.
+        let is_syncing = !node.is_gate_open();
+        let mut permissions = self.authorize(node, request, role).await?;
+        if is_syncing && need != Need::Nothing && (need != Need::Revocations || permissions.token.is_some()) {
+            node.pass_gate().await.map_err(Rejection::Unavailable)?;
+            permissions = self.authorize(node, request, role).await?;
+        }
+        // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
+        if request.extensions.get::<Admission>().is_some_and(|admission| !admission.admit(true)) {
+            return Err(Rejection::Full);
+        }
+        Ok(permissions.credential)
+    }
+
+    async fn authorize(
+        &self,
+        node: &NodeHandle,
+        request: &Parts,
+        role: Role,
+    ) -> Result<Permissions, Rejection> {
+        let caller =
+            self.authenticator.admit(&self.access, request, async || origin::nodes(node).await).await;
+        let caller = caller.map_err(|refusal| {
+            self.access.log(&refusal, Some(node.id()));
+            match refusal {
+                Refusal::Host => Rejection::Malformed(refusal.to_string()),
+                _ => Rejection::Denied(refusal.to_string()),
+            }
+        })?;
+        let allowed = caller.permissions.check(authorization::Need::Role(role));
+        allowed.map_err(|failure| Rejection::Denied(failure.detail()))?;
+        Ok(caller.permissions)
+    }
+
+    /// Serves `router` with up to `connections` admitted connections, until the node stops.
+    pub(crate) async fn serve(
+        &self,
+        node: &NodeHandle,
+        listener: TcpListener,
+        router: Router,
+        connections: usize,
+    ) {
+        let router = router.layer(map_response(async |mut response: Response| {
+            page::protect(response.headers_mut());
+            response
+        }));
+        server::serve_up_to(connections, listener, router, self.keys.clone(), node.stopping()).await;
+    }
+}
+
+/// Binds the address. IPv4 is preferred, because that is where clients look for `localhost`.
+pub(crate) async fn bind(listen: &str) -> io::Result<TcpListener> {
+    let mut places: Vec<SocketAddr> = lookup_host(listen).await?.collect();
+    places.sort_by_key(SocketAddr::is_ipv6);
+    TcpListener::bind(&places[..]).await
+}
+
+/// Returns how many of `wanted` connections the open file limit allows on one port.
+pub(crate) fn connection_limit(wanted: usize) -> usize {
+    server::connection_limit(wanted)
+}
+
+/// Returns the status with which the native API rejects a write.
+pub(crate) fn status_of(error: ChangeError) -> StatusCode {
+    Failure::from(error).into_response().status()
+}
