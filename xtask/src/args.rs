@@ -58,6 +58,11 @@ pub(crate) enum Command {
     /// Covers mixed-version clusters and commands, stored data, examples and the Rust API. The first run
     /// builds the releases and cargo-semver-checks.
     Released,
+    /// Test the Consul-compatible API with Consul, Traefik and Prometheus (about five minutes)
+    ///
+    /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics is
+    /// included if it is on PATH. The last tests measure time, so keep the machine idle.
+    Interop,
     /// Build the dashboard into dist/
     Bundle,
     /// Rebuild the prebuilt dashboard in page/, which is embedded in the binary
@@ -84,6 +89,8 @@ pub(crate) enum Group {
     Native,
     /// Tests of the binary that need nginx, OpenSSL, namespaces or root
     System,
+    /// Tests of the Consul-compatible API with client libraries from PyPI and npm
+    Clients,
     /// The tests of `core` and the simulator's determinism tests, compiled to WebAssembly
     Wasm,
     /// Tests of the dashboard in a browser, against the node binary
@@ -94,7 +101,8 @@ pub(crate) enum Group {
 
 impl Group {
     /// The groups that run by default.
-    pub(crate) const USUAL: [Self; 4] = [Self::Native, Self::System, Self::Wasm, Self::Browser];
+    pub(crate) const USUAL: [Self; 5] =
+        [Self::Native, Self::System, Self::Clients, Self::Wasm, Self::Browser];
 }
 
 #[cfg(test)]
@@ -114,6 +122,7 @@ mod tests {
         let node = || "http://10.0.0.1:80".to_owned();
         for (line, expected) in [
             ("released", Command::Released),
+            ("interop", Command::Interop),
             ("finish-page", Command::FinishPage),
             ("demo", Command::Demo { arguments: vec![] }),
             ("demo --help", Command::Demo { arguments: strings("--help") }),

@@ -45,6 +45,7 @@ pub(crate) fn run_with(
     let has = |group| groups.contains(&group);
     let needs = [
         (Group::System, Need::System),
+        (Group::Clients, Need::Clients),
         (Group::Wasm, Need::WasmTests),
         (Group::Browser, Need::Bundle),
         (Group::Browser, Need::Browser),
@@ -78,7 +79,7 @@ pub(crate) fn run_with(
         });
 
         let mut hold = Some(hold);
-        let e2e = (has(Group::System) || has(Group::Browser))
+        let e2e = (has(Group::System) || has(Group::Clients) || has(Group::Browser))
             .then(|| checks.run("test build", || build(project, groups)))
             .flatten();
         if has(Group::Native) {
@@ -91,15 +92,14 @@ pub(crate) fn run_with(
         }
         drop(hold);
         if let (Some(e2e), Some(tools)) = (e2e, tools.wait()) {
-            let command = |program: &Path, threads: &str| {
-                let mut command = Command::new(program);
-                command.args(["--test-threads", threads]).current_dir(project.root().join("e2e"));
-                set_browser_environment(project, tools, &mut command);
-                tools.offer(&mut command);
-                command
-            };
+            let command = |program: &Path, threads: &str| e2e_command(project, tools, program, threads);
             if has(Group::System) {
                 checks.run("system tests", || run_tests(checks, command(&e2e.system, NATIVE_THREADS), || ()));
+            }
+            if has(Group::Clients) {
+                let mut command = command(&e2e.consul, NATIVE_THREADS);
+                command.arg("libraries::");
+                checks.run("client tests", || run_tests(checks, command, || ()));
             }
             if has(Group::Browser) {
                 checks.run("browser tests", || {
@@ -110,8 +110,18 @@ pub(crate) fn run_with(
     });
 }
 
+/// Returns the command that runs one of the [`Programs`].
+pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path, threads: &str) -> Command {
+    let mut command = Command::new(program);
+    command.args(["--test-threads", threads]).current_dir(project.root().join("e2e"));
+    set_browser_environment(project, tools, &mut command);
+    command.envs(tools.clients.iter().cloned());
+    tools.offer(&mut command);
+    command
+}
+
 /// Runs a test command and shows its output. Calls `on_output` for each line that the tests print.
-fn run_tests(checks: &Checks, mut command: Command, mut on_output: impl FnMut()) -> Result<()> {
+pub(crate) fn run_tests(checks: &Checks, mut command: Command, mut on_output: impl FnMut()) -> Result<()> {
     let watched = process::watched(&mut command, |line| {
         on_output();
         checks.count(line);
@@ -124,19 +134,30 @@ fn run_tests(checks: &Checks, mut command: Command, mut on_output: impl FnMut())
 
 /// The test programs of the `e2e` package. They are started directly, because cargo would wait for the build
 /// lock.
-struct Programs {
+pub(crate) struct Programs {
+    pub(crate) consul: PathBuf,
     system: PathBuf,
     browser: PathBuf,
 }
 
 /// Builds the binary and the tests of `groups`.
-fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
+pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     if groups.contains(&Group::Native) {
         process::open(test(project).arg("--no-run"))?;
     }
     let mut command = test(project);
     // Selecting an integration test of the node makes cargo build the `rumormill` binary.
-    command.args(["--no-run", "--test", "reference", "--test", "system", "--test", "e2e"]);
+    command.args([
+        "--no-run",
+        "--test",
+        "reference",
+        "--test",
+        "system",
+        "--test",
+        "e2e",
+        "--test",
+        "consul",
+    ]);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     let messages = messages.collect::<Result<Vec<_>, _>>()?;
@@ -146,7 +167,7 @@ fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
             built.find_map(|message| message["executable"].as_str()).filter(|_| output.status.success());
         path.map(PathBuf::from).context("failed to build the end-to-end tests")
     };
-    Ok(Programs { system: program("system")?, browser: program("e2e")? })
+    Ok(Programs { consul: program("consul")?, system: program("system")?, browser: program("e2e")? })
 }
 
 /// Returns the command that runs the tests of all packages, except the integration tests of `e2e`.

@@ -13,6 +13,7 @@ mod demo;
 mod dist;
 mod finish;
 mod imports;
+mod interop;
 mod groups;
 mod page;
 mod process;
@@ -57,6 +58,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Web { node } => web::run(&project()?, &node),
         Command::Bench { sections, quick } => bench::run(&project()?, &sections, quick),
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
+        Command::Interop => interop::run(&project()?),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),
     }

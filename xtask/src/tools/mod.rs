@@ -5,10 +5,11 @@
 
 mod apt;
 mod archives;
-mod axe;
 mod browser;
+mod conda;
 mod fonts;
 mod installed;
+mod npm;
 mod optimizer;
 mod python;
 pub(crate) mod targets;
@@ -18,7 +19,7 @@ pub(crate) use installed::{cargo_deb, semver_checks};
 
 use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
-use python::{MATURIN, WASMTIME};
+use python::{MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
 use std::{
     env,
     ffi::{OsStr, OsString},
@@ -40,11 +41,16 @@ pub(crate) enum Need {
     Bare,
     /// Running the system tests.
     System,
+    /// Running the tests with Consul's client libraries.
+    Clients,
+    /// Running the tests with Consul, Traefik and Prometheus.
+    Interop,
 }
 
 impl Need {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::System];
+    /// The needs of `cargo xtask verify`.
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Bundle, Self::WasmTests, Self::Browser, Self::Bare, Self::System, Self::Clients];
 }
 
 /// The locations of the installed tools.
@@ -59,6 +65,9 @@ pub(crate) struct Tools {
     pub(crate) axe: Option<PathBuf>,
     /// The directory of Wasmtime's Python package. Set only for [`Need::WasmTests`].
     pub(crate) wasmtime: Option<PathBuf>,
+    /// The directories of Consul's client libraries, by the environment variable that the tests read. Set only for
+    /// [`Need::Clients`].
+    pub(crate) clients: Vec<(&'static str, PathBuf)>,
 }
 
 impl Tools {
@@ -104,14 +113,24 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     let bundle = needs.contains(&Need::Bundle);
     let mut wanted = Vec::new();
     let browser = needs.contains(&Need::Browser);
-    let lacks_package =
-        (bundle && optimizer::installed(project).is_none()) || (browser && axe::installed(project).is_none());
+    let has_clients = needs.contains(&Need::Clients);
+    let lacks_package = (bundle && optimizer::installed(project).is_none())
+        || (browser && npm::AXE.installed(project).is_none())
+        || (has_clients && npm::CONSUL.installed(project).is_none());
     if lacks_package && !has("npm") {
         wanted.push("npm");
     }
     let wasm_tests = needs.contains(&Need::WasmTests);
     if wasm_tests {
         wanted.extend(WASMTIME.missing(project));
+    }
+    if has_clients {
+        wanted.extend([PY_CONSUL, PYTHON_CONSUL2].iter().flat_map(|package| package.missing(project)));
+        wanted.extend((!has("node")).then_some("nodejs"));
+    }
+    if needs.contains(&Need::Interop) {
+        conda::ensure(project, progress, path)?;
+        wanted.extend((!has("curl")).then_some("curl"));
     }
     if browser {
         wanted.extend(browser::missing(path));
@@ -128,12 +147,27 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
                 .map(|(_, package)| package),
         );
     }
+    wanted.sort_unstable();
+    wanted.dedup();
     apt::install(progress, path, &wanted)?;
     let wasm_opt = if bundle { optimizer::ensure(project, progress, path)? } else { None };
     let wasmtime = wasm_tests.then(|| WASMTIME.ensure(project, progress, path)).transpose()?;
-    let axe = browser.then(|| axe::ensure(project, progress, path)).transpose()?;
+    let axe = browser.then(|| npm::AXE.ensure(project, progress, path)).transpose()?;
+    let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
-    Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime })
+    let clients = if has_clients { clients(project, progress, path)? } else { Vec::new() };
+    Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime, clients })
+}
+
+/// Installs Consul's client libraries, and returns the value of [`Tools::clients`].
+fn clients(project: &Project, progress: &Progress, path: &OsStr) -> Result<Vec<(&'static str, PathBuf)>> {
+    process::find("node", Some(path))
+        .context("the client tests need Node.js; install it with npm included")?;
+    Ok(vec![
+        ("E2E_PY_CONSUL", PY_CONSUL.ensure(project, progress, path)?),
+        ("E2E_PYTHON_CONSUL2", PYTHON_CONSUL2.ensure(project, progress, path)?),
+        ("E2E_NODE_CONSUL", npm::CONSUL.ensure(project, progress, path)?),
+    ])
 }
 
 /// Installs maturin, and returns its directory and the `PATH` to run it with.
@@ -143,13 +177,14 @@ pub(crate) fn maturin(project: &Project, progress: &Progress) -> Result<(PathBuf
     Ok((MATURIN.ensure(project, progress, &path)?, path))
 }
 
-/// Returns the search path for tools: the project's tools, the user's `PATH`, and then cargo's `bin`
-/// directory, which is not on every `PATH`.
+/// Returns the search path for tools: the project's tools, the user's `PATH`, cargo's `bin` directory, which is not
+/// on every `PATH`, and the programs from conda-forge.
 fn search_path(project: &Project) -> Result<OsString> {
     let tools = project.tools();
     let mut folders = vec![tools.join("bin"), tools.join("node_modules").join(".bin")];
     folders.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
     folders.push(cargo_home()?.join("bin"));
+    folders.extend(conda::directories(project));
     env::join_paths(folders).context("a tool directory's name is not valid in PATH")
 }
 

@@ -35,6 +35,27 @@ pub(super) const MATURIN: Package = Package {
           `python3 -m pip` runs",
 };
 
+/// The dependencies of the Consul clients.
+const HTTP_LIBRARIES: &[&str] = &[
+    "requests==2.34.2",
+    "urllib3==2.8.1",
+    "idna==3.22",
+    "charset-normalizer==3.5.3",
+    "certifi==2026.10.19.post1",
+    "six==1.17.0",
+];
+
+const CLIENTS_HOW: &str = "the client tests need Consul libraries from pip; install Python 3.10 or newer with pip, so \
+                           that `python3 -m pip` runs";
+
+/// A Consul client. Its module has the same name as that of [`PYTHON_CONSUL2`], so they cannot share a directory.
+pub(super) const PY_CONSUL: Package =
+    Package { name: "py_consul", version: "1.8.0", with: HTTP_LIBRARIES, how: CLIENTS_HOW };
+
+/// An older Consul client.
+pub(super) const PYTHON_CONSUL2: Package =
+    Package { name: "python_consul2", version: "0.1.5", with: HTTP_LIBRARIES, how: CLIENTS_HOW };
+
 impl Package {
     /// Returns the directory for `PYTHONPATH` if the required version is installed.
     fn installed(&self, project: &Project) -> Option<PathBuf> {

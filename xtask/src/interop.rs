@@ -1,0 +1,29 @@
+//! `cargo xtask interop`, which tests the Consul-compatible API with Consul, Traefik, Prometheus and the client
+//! libraries. The tests are in `e2e/tests/consul`.
+
+use crate::{
+    checks::Checks,
+    groups,
+    project::Project,
+    tools::{self, Need},
+};
+use anyhow::Result;
+
+/// The prefix of the tests that measure time. They run alone, after the others.
+const TIMING: &str = "timing::";
+
+/// Number of concurrent tests. Most of their time is spent waiting for the clients' own timers.
+const THREADS: &str = "4";
+
+pub(crate) fn run(project: &Project) -> Result<()> {
+    let tools = tools::ensure(project, &[Need::Clients, Need::Interop])?;
+    let programs = groups::build(project, &[])?;
+    let checks = Checks::default();
+    for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", "1", &[TIMING])]
+    {
+        let mut command = groups::e2e_command(project, &tools, &programs.consul, threads);
+        command.args(filter);
+        checks.run(name, || groups::run_tests(&checks, command, || ()));
+    }
+    checks.close()
+}

@@ -1,0 +1,42 @@
+//! Installs Consul, Traefik and Prometheus from conda-forge, unless they are on `PATH`.
+
+use crate::{process, progress::Progress, project::Project};
+use anyhow::{Context, Result, ensure};
+use std::{ffi::OsStr, path::PathBuf, process::Command};
+
+/// Each program, whose package has the same name, and the version that the tests were written for.
+const PROGRAMS: [(&str, &str); 3] = [("consul", "1.7.3"), ("traefik", "3.7.1"), ("prometheus", "2.34.0")];
+
+fn prefix(project: &Project, program: &str) -> PathBuf {
+    project.tools().join("conda").join(program)
+}
+
+/// Returns the directories that contain the programs once they are installed.
+pub(super) fn directories(project: &Project) -> impl Iterator<Item = PathBuf> {
+    PROGRAMS.into_iter().map(|(program, _)| prefix(project, program).join("bin"))
+}
+
+/// Installs the programs that are not on `path`, which must include [`directories`].
+pub(super) fn ensure(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
+    let is_missing = |program: &str| process::find(program, Some(path)).is_none();
+    let missing: Vec<_> = PROGRAMS.into_iter().filter(|(program, _)| is_missing(program)).collect();
+    for (program, version) in &missing {
+        let micromamba = process::find("micromamba", Some(path)).with_context(|| {
+            let names: Vec<String> = missing.iter().map(|(name, version)| format!("{name} {version}")).collect();
+            format!(
+                "cannot run the interoperability tests without {}; put them on PATH, or install micromamba so that \
+                 this command can fetch them from conda-forge",
+                names.join(", ")
+            )
+        })?;
+        progress.run(program, "installing it from conda-forge, about a minute", |step| {
+            let mut command = Command::new(micromamba);
+            command.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix"]);
+            command.arg(prefix(project, program)).arg(format!("{program}={version}"));
+            process::quiet(step, &mut command)
+                .with_context(|| format!("failed to install {program} {version}; put it on PATH instead"))
+        })?;
+        ensure!(!is_missing(program), "the package {program} {version} contains no program of that name");
+    }
+    Ok(())
+}
