@@ -106,7 +106,8 @@ impl Asked {
 #[derive(Default)]
 pub(super) struct RequesterContext<'a> {
     /// The sequence numbers that the requester has seen, by local writer index. For a writer that is not in
-    /// this map, the requester is assumed to have seen the same writes as this store.
+    /// this map, the requester is assumed to have seen the same writes as this store, none of which is
+    /// unconfirmed.
     pub(super) seen: Map<u32, &'a Seen>,
     /// Whether the requester has seen writes from a writer ID that this store does not know.
     pub(super) is_ahead: bool,
@@ -261,7 +262,7 @@ impl Store {
 
     /// Reconstructs the causal context of the sender of `question`. The result can be incomplete, because the
     /// request covers some writers only by hashes.
-    pub(super) fn theirs<'a>(&self, question: &'a Question) -> RequesterContext<'a> {
+    pub(super) fn theirs<'a>(&'a self, question: &'a Question) -> RequesterContext<'a> {
         let mut theirs = RequesterContext::default();
         let mut others = question.others.clone();
         let count = others.len().max(1);
@@ -284,7 +285,7 @@ impl Store {
             Some((id, if room == 0 { &NOTHING } else { seen }))
         });
         let named: Map<u32, &Seen> = named.collect();
-        let mut unseen: Vec<(u32, &Seen)> = Vec::new();
+        let (mut unseen, mut confirmed_only) = (Vec::<(u32, &Seen)>::new(), Vec::new());
         for (id, known) in self.context.iter() {
             if known.seen.is_empty() && !self.doubt.is_open() {
                 continue;
@@ -299,6 +300,9 @@ impl Store {
                 unseen.push((id, &NOTHING));
             } else {
                 others[group] ^= known.hash();
+                // The hash excludes unconfirmed writes, so a requester with a matching hash is missing them.
+                // They may have superseded writes of other writers, which a response would mark as seen.
+                confirmed_only.extend(self.doubt.affects_writer(id).then_some((id, &known.seen)));
             }
         }
         if others.iter().any(|hash| *hash != 0) {
@@ -313,7 +317,8 @@ impl Store {
                 }
             }
         }
-        theirs.seen = named.into_iter().chain(unseen).collect();
+        // For a writer that is in both lists, the map keeps the item from `unseen`.
+        theirs.seen = named.into_iter().chain(confirmed_only).chain(unseen).collect();
         theirs.is_unclear = others.iter().any(|hash| *hash != 0);
         let differs = |known: &Known| others[group(known.identity, count)] != 0;
         let is_to_name = |known: &Known| differs(known) || unknown.contains(&group(known.identity, count));

@@ -162,6 +162,13 @@ impl Unconfirmed {
             || (self.expiries_until.is_some() && self.by_clock.contains_key(&dot))
     }
 
+    /// Returns `true` if any write of the writer with this local index is waiting for confirmation.
+    pub(super) fn affects_writer(&self, writer: u32) -> bool {
+        let dots = Dot { writer, sequence: 0 }..=Dot { writer, sequence: u32::MAX };
+        (self.has_own() && self.writer == writer)
+            || (self.expiries_until.is_some() && self.by_clock.range(dots).next().is_some())
+    }
+
     /// Returns the next time at which the store stops waiting for a peer to confirm writes or expiry times.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.expiries_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()

@@ -3,7 +3,7 @@ use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 36] = [
+const REGRESSIONS: [&str; 37] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -89,6 +89,9 @@ const REGRESSIONS: [&str; 36] = [
     include_str!("regressions/denied-without-telling-the-accuser.json"),
     // A query about a purged member bypassed the rate limiter.
     include_str!("regressions/redial-query-exceeded-rate-limit.json"),
+    // A restarted node omitted an unconfirmed write from a repair batch, but marked the value that the write had
+    // superseded as seen. The requester was left without either value.
+    include_str!("regressions/unconfirmed-write-omitted-from-repair.json"),
 ];
 
 #[test]

@@ -205,3 +205,29 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
         assert_eq!((b.version().writes, has_lock(&b)), (4, true));
     }
 }
+
+/// The responder has overwritten `k`, and its new write is unconfirmed. The request covers that write's writer
+/// only by a hash. A batch that marked the old write as seen without delivering the new one would make `k`
+/// disappear from the requester, and a peer that still has the old value would then write it again.
+#[test]
+fn brief_request_receives_unconfirmed_write_that_superseded_another() {
+    for is_restarted in [true, false] {
+        let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
+        deliver(&c.set(&key("idle"), number(0), None, START).expect("unused key"), &mut b, START);
+        deliver(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
+        b.set(&key("k"), number(2), is_restarted.then_some(HOUR), START).expect("a register");
+        let now = START + HOUR / 4;
+        if is_restarted {
+            b = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
+            b.doubt_ends(now);
+        } else {
+            assert!(b.on_heard(true, now));
+        }
+        c.expire(now);
+        let request = c.brief_digest(None);
+        assert!(request.seen.is_empty(), "the request lists no writer");
+        c.merge(answer(&b, &request), None, now).expect("a valid delta");
+        assert_eq!(c.register(&key("k")), Some(&number(2)));
+        assert_eq!(b.lacking(Some(&request), false), 1);
+    }
+}
