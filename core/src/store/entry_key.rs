@@ -5,12 +5,12 @@
 //! Each element and each subtotal is thus a separate entry, so the size of an entry does not grow with the
 //! set or the cluster. Entry keys sort in the same order as user keys.
 
+use super::small_str::SmallStr;
 use super::value::Value;
 use crate::id::de_text;
 use crate::state::key::{Key, Kind};
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
@@ -23,7 +23,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 /// otherwise.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "entry key")]
-pub struct Place(Arc<str>);
+pub struct Place(SmallStr);
 
 impl Place {
     /// Creates an entry key. `part` is the encoded element for a set, the writer ID for a counter, and empty
@@ -31,7 +31,7 @@ impl Place {
     pub(super) fn new(key: &Key, kind: Kind, part: &str) -> Self {
         let mut text = Self::group_text(key.as_str(), kind);
         text.push_str(part);
-        Self(text.into())
+        Self(SmallStr::new(&text))
     }
 
     /// Creates the entry key of a set element.
@@ -65,38 +65,43 @@ impl Place {
         if !kinds.any(|kind| kind == *digit) {
             return Err("entry key has an unknown kind".into());
         }
-        Ok(Self(text.into()))
+        Ok(Self(SmallStr::new(text)))
     }
 
     /// Returns the encoded entry key.
     pub fn as_str(&self) -> &str {
-        &self.0
+        self.0.as_str()
     }
 
-    /// Returns the encoded entry key as a shared string.
-    pub(super) fn text(&self) -> Arc<str> {
-        self.0.clone()
+    /// Returns the bytes of the encoded entry key. This is faster than [`as_str`](Self::as_str).
+    pub(super) fn as_bytes(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+
+    /// Returns the encoded entry key in its stored form.
+    pub(super) fn text(&self) -> &SmallStr {
+        &self.0
     }
 
     /// Returns the user's key.
     pub fn key(&self) -> &str {
-        &self.0[..self.zero()]
+        &self.as_str()[..self.zero()]
     }
 
     /// Returns the prefix that all entry keys of the same key and kind share.
     pub(super) fn group(&self) -> &str {
-        &self.0[..self.zero() + 2]
+        &self.as_str()[..self.zero() + 2]
     }
 
     /// Returns the suffix after the key and kind: the encoded element for a set, or the writer ID for a
     /// counter.
     pub(super) fn part(&self) -> &str {
-        &self.0[self.zero() + 2..]
+        &self.as_str()[self.zero() + 2..]
     }
 
     /// Returns the kind of value that the entry stores.
     pub fn kind(&self) -> Kind {
-        Kind::ALL[usize::from(self.0.as_bytes()[self.zero() + 1] - b'0')]
+        Kind::ALL[usize::from(self.as_bytes()[self.zero() + 1] - b'0')]
     }
 
     /// Returns the set element that the entry key encodes, or `None` if it does not encode one.
@@ -111,25 +116,25 @@ impl Place {
     }
 
     fn zero(&self) -> usize {
-        self.0.find('\0').expect("entry key has a separator")
+        self.as_bytes().iter().position(|byte| *byte == 0).expect("entry key has a separator")
     }
 }
 
 impl Borrow<str> for Place {
     fn borrow(&self) -> &str {
-        &self.0
+        self.as_str()
     }
 }
 
 impl fmt::Debug for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", &*self.0)
+        write!(f, "{:?}", self.as_str())
     }
 }
 
 impl Serialize for Place {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {
-        s.serialize_str(&self.0)
+        s.serialize_str(self.as_str())
     }
 }
 

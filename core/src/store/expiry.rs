@@ -32,7 +32,7 @@ impl Store {
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn surplus_tombstone(&self) -> Option<Dot> {
-        let values = self.standing.len() - self.deletes.len() - self.taken.len();
+        let values = self.entries.write_count() - self.deletes.len() - self.taken.len();
         let is_more = self.deletes.len() > values + self.limits.deletes as usize;
         self.deletes.first().filter(|_| is_more).map(|(_, dot)| *dot)
     }
@@ -98,7 +98,7 @@ impl Store {
     }
 
     pub(super) fn find(&self, dot: Dot) -> Option<(Place, Write)> {
-        let place = self.standing.get(&dot)?;
+        let place = self.entries.place_of(dot)?;
         let write = self.entry(place).iter().find(|write| write.dot == dot)?;
         Some((place.clone(), write.clone()))
     }

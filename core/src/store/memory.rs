@@ -1,8 +1,8 @@
 //! An estimate of the store's heap memory, and early tombstone collection under a memory limit.
 //!
 //! The estimate is updated on every change, so reading it takes constant time. It models a 64-bit target and
-//! an allocator with size classes, and is the same on all platforms. It assumes that B-tree nodes are about
-//! half full, which is the case when keys are inserted in order. Caches whose size is bounded by
+//! an allocator with size classes, and is the same on all platforms. It assumes that the indexes are about two
+//! thirds full, which is the case when keys are inserted in random order. Caches whose size is bounded by
 //! [`Limits`](super::Limits) are not included.
 //!
 //! A tombstone takes about as much memory as a small value, so deleting small values frees nothing at first.
@@ -12,13 +12,15 @@
 
 use super::Store;
 use super::entry_key::Place;
+use super::small_str::INLINE_BYTES_MAX;
 use super::value::Value;
 use super::write::{Content, Dot, Write};
 use crate::state::key::{Key, Kind};
 use alloc::string::ToString;
 
-/// Bytes per write in `Store::entries` (128) and `Store::standing` (64).
-const WRITE_BYTES: usize = 192;
+/// Bytes per write in `Store::entries`: a slot (72), the index by entry key (12), the index by write ID (16) and
+/// the unused ends of the allocator's pages (4).
+const WRITE_BYTES: usize = 104;
 
 /// Bytes per entry of an index that is ordered by expiry time.
 const EXPIRY_BYTES: usize = 40;
@@ -71,7 +73,8 @@ fn write_bytes(place: &Place, write: &Write) -> usize {
         Content::Taken(taken) => arc_bytes(size_of_val(&**taken)),
         Content::Deleted | Content::Element | Content::Total { .. } => 0,
     };
-    WRITE_BYTES + arc_bytes(place.as_str().len()) + content
+    let key = place.as_bytes().len();
+    WRITE_BYTES + if key > INLINE_BYTES_MAX { arc_bytes(key) } else { 0 } + content
 }
 
 /// Returns the size of the allocation for an `Arc` of `len` bytes: two reference counts and the data, rounded up to
@@ -173,7 +176,7 @@ mod tests {
             |store| drop(store.add(&key(4), &value(), None, NOW)),
             |store| drop(store.add(&key(4), &Value::text("other").expect("a valid value"), None, NOW)),
         ];
-        for (write, expected) in writes.into_iter().zip([256, 296, 512, 368, 368, 240]) {
+        for (write, expected) in writes.into_iter().zip([136, 176, 272, 248, 248, 104]) {
             let before = store.memory();
             write(&mut store);
             assert_eq!(store.memory() - before, expected);
@@ -181,7 +184,7 @@ mod tests {
             assert_eq!(store.memory() - before, expected, "repeating a write needs no memory");
         }
         (0..5).for_each(|number| drop(store.delete(&key(number), NOW)));
-        assert_eq!((store.memory(), store.tombstone_memory()), (empty, 5 * 264 + 280));
+        assert_eq!((store.memory(), store.tombstone_memory()), (empty, 6 * 144));
         let due = NOW + store.limits.deletes_us;
         expire(&mut store, due);
         assert_eq!((store.memory(), store.tombstone_memory()), (empty, 0));
@@ -190,9 +193,10 @@ mod tests {
     #[test]
     fn overwrite_does_not_allocate_the_key_twice() {
         let mut store = store("a");
-        (0..2).for_each(|_| drop(store.set(&key(0), value(), None, NOW)));
-        let (indexed, stored) = (store.standing.values().next(), store.entries.keys().next());
-        assert!(core::ptr::eq(indexed.expect("indexed").as_str(), stored.expect("stored").as_str()));
+        let key = Key::new(&"k".repeat(INLINE_BYTES_MAX)).expect("a valid key");
+        (0..2).for_each(|_| drop(store.set(&key, value(), None, NOW)));
+        let (indexed, stored) = (store.place(store.writer(), 2), store.entries.iter().next());
+        assert!(core::ptr::eq(indexed.expect("indexed").as_str(), stored.expect("stored").0.as_str()));
     }
 
     #[test]
@@ -216,7 +220,7 @@ mod tests {
             full.set(&key(1_000 + number), value(), None, NOW).expect("a register");
             expire(&mut full, NOW);
         }
-        assert_eq!((full.memory(), full.deletes()), (max, max / TOMBSTONE_DIVISOR / 264));
+        assert_eq!((full.memory(), full.deletes()), (max, max / TOMBSTONE_DIVISOR / 144));
         repair(&mut peer, &mut full);
         assert_eq!((peer.len(), peer.register(&key(0)), peer.version()), (1_000, None, full.version()));
     }

@@ -11,14 +11,15 @@
 //!
 //! This file defines the map and `Store::change`, through which every modification goes. Read the other
 //! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
-//! their writes), `delta` (the transfer format), `rumors` (broadcast of single writes), `repair` and
-//! `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`, `expiry` (expiry and tombstone
-//! collection), `memory` (the memory estimate), `unconfirmed`, `read` and `save`.
+//! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
+//! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
+//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `read` and
+//! `save`.
 //!
 //! The tests check these invariants after every step:
 //!
 //! 1. A write is stored under exactly one entry key, once.
-//! 2. `standing` maps exactly the live writes to their entry keys.
+//! 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
 //! 3. `expiring` contains exactly the values with a TTL, `deletes` the tombstones, and `taken` the counter
 //!    tombstones, each with its expiry time.
 //! 4. Every live write is in the causal context or is unconfirmed.
@@ -29,8 +30,11 @@ mod runs;
 mod context;
 mod digits;
 pub(crate) mod value;
+mod small_str;
 mod entry_key;
 mod write;
+mod sorted_list;
+mod entries;
 mod delta;
 mod rumors;
 mod sync_request;
@@ -74,13 +78,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use context::Context;
 use deficit::Deficit;
+use entries::Entries;
 use memory::Memory;
 use repair::Repair;
 use rumors::Rumors;
 use save::Unsaved;
 use sync_request::Questions;
 use unconfirmed::Unconfirmed;
-use write::{Dot, NEVER, Siblings, Write};
+use write::{Dot, NEVER, Write};
 
 /// If the system clock jumps by at least this much, expiry times are saved to disk again. They are stored as
 /// system time, so a jump makes the saved times wrong.
@@ -125,10 +130,7 @@ pub struct Store {
     /// Offset of the system clock from `now`, in microseconds. It changes when the system clock is stepped.
     unix_ahead: i64,
     context: Shared<Context>,
-    entries: Shared<BTreeMap<Place, Siblings>>,
-    /// Maps the ID (dot) of each stored write to its entry key. Anti-entropy repair uses this index to find
-    /// the writes that a peer is missing without scanning all entries.
-    standing: Shared<BTreeMap<Dot, Place>>,
+    entries: Shared<Entries>,
     /// Values with a TTL, ordered by expiry time.
     expiring: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones, ordered by the time at which they may be collected.
@@ -202,7 +204,6 @@ impl Store {
             unix_ahead: 0,
             context: Shared::new(context),
             entries: Shared::default(),
-            standing: Shared::default(),
             expiring: Shared::default(),
             deletes: Shared::default(),
             taken: Shared::default(),
@@ -257,7 +258,7 @@ impl Store {
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
             // every value with a TTL to be saved again.
-            let ends = self.expiring.iter().filter_map(|(_, dot)| self.standing.get(dot));
+            let ends = self.expiring.iter().filter_map(|(_, dot)| self.entries.place_of(*dot));
             ends.for_each(|place| self.unsaved.note_place(place));
         }
     }
@@ -269,7 +270,7 @@ impl Store {
 
     /// Returns the writes stored under the entry key `place`. Superseded writes are not stored.
     fn entry(&self, place: &Place) -> &[Write] {
-        self.entries.get(place).map_or(&[], |entry| entry)
+        self.entries.get(place)
     }
 
     /// Updates the entry at `place`: removes the writes whose IDs are in `gone`, and adds the writes in
@@ -278,22 +279,12 @@ impl Store {
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
-        let entry = self.entries.entry(place.clone());
-        for write in &more {
-            // Index the write under the entry key that `entries` already owns. Cloning `place` instead would
-            // keep a second allocation of the same string alive after an overwrite.
-            self.standing.insert(write.dot, entry.key().clone());
-        }
-        let entry = entry.or_default();
-        let before = read::visible_value(place.kind(), entry, &self.context);
-        let removed = entry.replace(gone, more);
-        let after = read::visible_value(place.kind(), entry, &self.context);
-        if entry.is_empty() {
-            self.entries.remove(place);
-        }
+        let kind = place.kind();
+        let visible = |entry: &[Write]| read::visible_value(kind, entry, &self.context);
+        let (removed, before, after) = self.entries.replace(place, gone, more, visible);
         removed.iter().for_each(|write| self.forget_write(place, write));
         self.count(place, before, after);
-        (before != after).then(|| Change { key: Key::stored(place.key()), kind: place.kind() })
+        (before != after).then(|| Change { key: Key::stored(place.key()), kind })
     }
 
     /// Filters the received writes in `came`, keeping those that may be stored under the entry key `place`.
@@ -304,7 +295,7 @@ impl Store {
         let (are_several, mut met) = (came.len() > 1, BTreeSet::new());
         came.retain(|write| {
             let dot = dot(write);
-            match self.standing.get(&dot).cloned() {
+            match self.entries.place_of(dot).cloned() {
                 None => !are_several || met.insert(dot),
                 Some(other) => {
                     let is_lesser = *place < other;
@@ -346,7 +337,6 @@ impl Store {
     fn forget_write(&mut self, place: &Place, write: &Write) {
         self.bytes -= write.size_at(place);
         self.memory.remove(place, write);
-        self.standing.remove(&write.dot);
         if let Content::Taken(_) = write.content {
             self.taken.remove(&(write.ends, write.dot));
         } else if write.content.is_delete() {

@@ -16,7 +16,6 @@ use crate::state::hlc::Hlc;
 use crate::state::key::{Key, Kind};
 use crate::time::Instant;
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 /// A key and its current value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,7 +150,7 @@ impl Store {
     /// Earlier keys are not scanned. `text` does not have to be a valid key.
     pub fn iter_from(&self, text: &str) -> impl Iterator<Item = Entry<'_>> {
         let mut group = "";
-        let places = self.entries.range::<str, _>((Bound::Included(text), Bound::Unbounded));
+        let places = self.entries.iter_from(text);
         let firsts =
             places.filter(move |(place, _)| core::mem::replace(&mut group, place.group()) != place.group());
         firsts.filter_map(|(place, _)| {
@@ -171,7 +170,7 @@ impl Store {
     #[cfg_attr(not(semver_checks), doc(hidden))]
     pub fn place(&self, writer: &Writer, sequence: u32) -> Option<&Place> {
         let writer = self.context.find(writer)?;
-        self.standing.get(&Dot { writer, sequence })
+        self.entries.place_of(Dot { writer, sequence })
     }
 
     /// Returns `true` if the store has seen the given write to the entry `place`, even if the write is
@@ -223,7 +222,7 @@ impl Store {
             (with_deletes || !write.content.is_delete()) && !theirs.as_ref().is_some_and(has)
         };
         let start = question.map_or("", |question| &question.start);
-        let places = self.entries.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+        let places = self.entries.iter_from(start);
         let lacking = places.filter(|(place, entry)| entry.iter().any(|write| lacks(place, write)));
         // A set or counter consists of several adjacent entries. Count only the first, so that each value
         // counts once.
@@ -248,7 +247,7 @@ impl Store {
         let mut next = Kind::ALL.first();
         while let Some(kind) = next {
             let group = Place::group_text(key.as_str(), *kind);
-            let rest = self.entries.range::<str, _>((Bound::Included(group.as_str()), Bound::Unbounded));
+            let rest = self.entries.iter_from(&group);
             next = None;
             for (place, entry) in rest.take_while(|(place, _)| place.key() == key.as_str()) {
                 let kind = place.kind();
@@ -295,10 +294,8 @@ impl Store {
     /// several.
     fn parts(&self, key: &str, kind: Kind) -> impl Iterator<Item = (&Place, &[Write])> {
         let group = Place::group_text(key, kind);
-        let places = self.entries.range::<str, _>((Bound::Included(group.as_str()), Bound::Unbounded));
-        places
-            .take_while(move |(place, _)| place.as_str().starts_with(&group))
-            .map(|(place, entry)| (place, &**entry))
+        let places = self.entries.iter_from(&group);
+        places.take_while(move |(place, _)| place.as_bytes().starts_with(group.as_bytes()))
     }
 
     fn read(&self, key: &str, kind: Kind) -> Option<Reading<'_>> {

@@ -44,7 +44,7 @@ use super::context::{NOTHING, Seen};
 use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
 use super::entry_key::Place;
 use super::runs::Runs;
-use super::write::{Dot, NEVER, Sent, Siblings, Write, sorted};
+use super::write::{Dot, NEVER, Sent, Write, sorted};
 use super::{Merged, Store};
 use crate::ordered::{Map, Set};
 use crate::sort::sort;
@@ -54,7 +54,6 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 /// The progress of the anti-entropy repair that fetches missing writes for this store.
 #[derive(Debug, Clone, Default)]
@@ -142,15 +141,15 @@ impl Store {
         // large causal context does not dominate the transfer.
         let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
         let few = if page.others.is_none() { self.find_few(lacking, start) } else { None };
-        let places: Box<dyn Iterator<Item = (&Place, &Siblings)>> = match &few {
-            Some(places) => Box::new(places.iter().filter_map(|place| self.entries.get_key_value(*place))),
-            None => Box::new(self.entries.range::<str, _>((Bound::Included(start), Bound::Unbounded))),
+        let places: Box<dyn Iterator<Item = (&Place, &[Write])>> = match &few {
+            Some(places) => Box::new(places.iter().map(|place| (*place, self.entry(place)))),
+            None => Box::new(self.entries.iter_from(start)),
         };
         let (mut bytes, mut writes, mut others) = (0, 0, Vec::<Dot>::new());
         for (looked_at, (place, entry)) in places.enumerate() {
             let is_missed = entry.iter().any(|write| lacks(lacking, write.dot));
             let (size, more) = if is_missed {
-                (place.as_str().len() + entry.iter().map(|w| w.size()).sum::<usize>(), entry.len())
+                (place.as_bytes().len() + entry.iter().map(|w| w.size()).sum::<usize>(), entry.len())
             } else {
                 (0, 0)
             };
@@ -161,11 +160,11 @@ impl Store {
                     || writes + more > ENTRIES_MAX
                     || is_too_large)
             {
-                page.end = Some(place.text());
+                page.end = Some(place.as_str().into());
                 break;
             }
             if is_too_large {
-                (page.end, page.skips) = (Some(place.text()), true);
+                (page.end, page.skips) = (Some(place.as_str().into()), true);
                 break;
             }
             bytes += size;
@@ -192,7 +191,7 @@ impl Store {
         for (writer, runs) in lacking {
             for (first, last) in runs.iter() {
                 let dot = |sequence| Dot { writer: *writer, sequence };
-                for (_, place) in self.standing.range(dot(first)..=dot(last)) {
+                for (_, place) in self.entries.places_of(dot(first)..=dot(last)) {
                     looked_at += 1;
                     if looked_at > most {
                         return None;
@@ -288,12 +287,12 @@ impl Store {
         let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
         if let Some(others) = page.others {
             let others: Lacking = others.into_iter().collect();
-            let from = self.entries.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+            let from = self.entries.iter_from(start);
             let within = from.take_while(|(place, _)| end.as_deref().is_none_or(|end| place.as_str() < end));
             let mut cut = None;
             for (looked_at, (place, entry)) in within.enumerate() {
                 if looked_at >= self.limits.looked_at as usize {
-                    cut = Some(place.text());
+                    cut = Some(place.as_str().into());
                     break;
                 }
                 if !listed.contains_key(place) {
@@ -324,7 +323,7 @@ impl Store {
             let is_missed = |sent: &Sent| {
                 is_taken(sent.dot.writer)
                     && has_sender_seen(&place, sent.dot)
-                    && (!self.context.contains(sent.dot, &place) || self.standing.contains_key(&sent.dot))
+                    && (!self.context.contains(sent.dot, &place) || self.entries.place_of(sent.dot).is_some())
             };
             let mut missed: Vec<Sent> = came.into_iter().filter(is_missed).collect();
             self.claim(&place, &mut missed, |sent| sent.dot, &mut merged.changes);

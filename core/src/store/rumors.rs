@@ -252,7 +252,7 @@ impl Store {
             self.compare_own(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
         }
         let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &place);
-        let is_elsewhere = |store: &Self, dot: Dot| store.standing.get(&dot).is_some_and(|at| place < *at);
+        let is_elsewhere = |store: &Self, dot: Dot| store.entries.place_of(dot).is_some_and(|at| place < *at);
         let is_known = rumor.dots().all(|dot| is_seen(self, dot));
         if is_known && !rumor.writes.iter().any(|write| is_elsewhere(self, write.dot)) {
             // The writes are already known, but a repair batch may have marked them as seen only within its

@@ -292,7 +292,7 @@ impl Store {
     /// for the same writes in `came`.
     pub(super) fn confirm_expiries(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
         for sent in came {
-            let is_here = self.standing.get(&sent.dot) == Some(place);
+            let is_here = self.entries.place_of(sent.dot) == Some(place);
             if self.doubt.expiries_until.is_none() || !is_here || !self.doubt.by_clock.contains_key(&sent.dot)
             {
                 continue;
@@ -365,7 +365,7 @@ impl Store {
             self.renew_writer();
         }
         let dots = Dot { writer, sequence: from }..=Dot { writer, sequence: last };
-        let standing: Vec<Dot> = self.standing.range(dots).map(|(dot, _)| *dot).collect();
+        let standing: Vec<Dot> = self.entries.places_of(dots).map(|(dot, _)| dot).collect();
         for old in standing {
             let Some((place, write)) = self.find(old) else { continue };
             self.renew_writer_if_exhausted();
@@ -407,8 +407,8 @@ impl Store {
         if self.doubt.has_own() {
             if self.context.get(writer).seen.last() >= first {
                 let dots = Dot { writer, sequence: first }..=Dot { writer, sequence: last };
-                let mut standing = self.standing.range(dots);
-                let other = standing.find(|(dot, place)| self.context.contains(**dot, place));
+                let other =
+                    self.entries.places_of(dots).find(|(dot, place)| self.context.contains(*dot, place));
                 if let Some(other) = other.map(|(dot, _)| dot.sequence) {
                     self.reissue(other, changes);
                 }
@@ -495,11 +495,8 @@ impl Store {
 
     /// Changes the expiry time of a value.
     fn set_expiry(&mut self, dot: Dot, ends: Instant) {
-        let Some(place) = self.standing.get(&dot) else { return };
-        let write = self.entries.get_mut(place).and_then(|entry| entry.find_mut(dot));
-        if let Some(write) = write.filter(|write| write.ends != ends) {
-            self.expiring.remove(&(write.ends, dot));
-            write.ends = ends;
+        if let Some(before) = self.entries.set_expiry(dot, ends).filter(|before| *before != ends) {
+            self.expiring.remove(&(before, dot));
             self.expiring.insert((ends, dot));
         }
     }

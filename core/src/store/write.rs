@@ -9,6 +9,7 @@ use crate::base::record;
 use crate::sort::sort;
 use crate::state::hlc::Hlc;
 use crate::time::{Duration, Instant};
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem;
@@ -132,7 +133,7 @@ impl Write {
 
     /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.
     pub(super) fn size_at(&self, place: &Place) -> usize {
-        if self.content.is_delete() { 0 } else { place.as_str().len() + self.content.len() }
+        if self.content.is_delete() { 0 } else { place.as_bytes().len() + self.content.len() }
     }
 
     /// Returns the approximate encoded size in bytes.
@@ -151,12 +152,12 @@ pub(super) enum Siblings {
     /// Exactly one write. This is the common case, and needs no allocation.
     One(Write),
     /// No writes, or several.
-    Many(Vec<Write>),
+    Many(Box<[Write]>),
 }
 
 impl Default for Siblings {
     fn default() -> Self {
-        Self::Many(Vec::new())
+        Self::Many(Box::default())
     }
 }
 
@@ -190,14 +191,15 @@ impl Siblings {
         let gone = sorted(gone.to_vec());
         let before = match mem::take(self) {
             Self::One(write) => Vec::from([write]),
-            Self::Many(writes) => writes,
+            Self::Many(writes) => writes.into_vec(),
         };
-        let (removed, mut writes): (Vec<Write>, Vec<Write>) =
+        let (removed, kept): (Vec<Write>, Vec<Write>) =
             before.into_iter().partition(|write| gone.binary_search(&write.dot).is_ok());
-        writes.extend(more);
-        *self = match writes.len() {
-            1 => Self::One(writes.remove(0)),
-            _ => Self::Many(writes),
+        let count = kept.len() + more.len();
+        let mut writes = kept.into_iter().chain(more);
+        *self = match count {
+            1 => Self::One(writes.next().expect("one write is left")),
+            _ => Self::Many(writes.collect()),
         };
         removed
     }

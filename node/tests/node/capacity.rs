@@ -192,7 +192,7 @@ mod memory {
         let nodes = [&first, &second].map(|node| (node, anonymous_memory(node)));
 
         let mut connection = Connection::open(&first);
-        let responses = (0..100).flat_map(|batch| connection.send_all("PUT", batch * 100..(batch + 1) * 100));
+        let responses = (0..200).flat_map(|batch| connection.send_all("PUT", batch * 100..(batch + 1) * 100));
         let (keys, (code, body)) =
             responses.enumerate().find(|(_, (code, _))| *code != 200).expect("a rejected write");
         assert!(code == 507 && body.contains("store_memory_max"), "{code}: {body}");

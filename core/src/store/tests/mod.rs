@@ -98,10 +98,9 @@ fn assert_sound(store: &Store) {
     let writes = || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |it| (place, it)));
     let standing: BTreeMap<Dot, &Place> = writes().map(|(place, write)| (write.dot, place)).collect();
     assert_eq!(standing.len(), writes().count(), "1: each write is stored exactly once");
-    assert!(
-        store.standing.iter().map(|(dot, place)| (*dot, place)).eq(standing),
-        "2: index of stored writes"
-    );
+    let all = Dot { writer: 0, sequence: 0 }..=Dot { writer: u32::MAX, sequence: u32::MAX };
+    assert!(store.entries.places_of(all).eq(standing), "2: index of stored writes");
+    assert!(store.entries.iter().is_sorted_by(|(a, _), (b, _)| a < b), "2: index of entry keys");
     let ending = |is_listed: fn(&Write) -> bool| -> BTreeSet<(Instant, Dot)> {
         let listed = writes().filter(|(_, write)| is_listed(write));
         listed.map(|(_, write)| (write.ends, write.dot)).collect()

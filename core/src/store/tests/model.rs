@@ -325,8 +325,10 @@ impl Attack {
             }
             _ if self.rng.chance(purging) => {
                 let store = &self.stores[node];
-                let is_free =
-                    |dot: &Dot| store.standing[dot].kind() != Kind::Counter || !self.are_counters_exact();
+                let is_free = |dot: &Dot| {
+                    store.entries.place_of(*dot).expect("stored").kind() != Kind::Counter
+                        || !self.are_counters_exact()
+                };
                 let deletes: Vec<Dot> = store.deletes.iter().map(|(_, dot)| *dot).filter(is_free).collect();
                 if !deletes.is_empty() {
                     let dot = deletes[self.rng.below(deletes.len() as u64) as usize];
@@ -342,8 +344,8 @@ impl Attack {
         let Some(writer) = store.context.find(writer) else { return };
         let dot = Dot { writer, sequence };
         if store
-            .standing
-            .get(&dot)
+            .entries
+            .place_of(dot)
             .is_some_and(|place| store.entry(place).iter().any(|w| w.dot == dot && !w.content.is_delete()))
         {
             store.end(dot);

@@ -185,7 +185,10 @@ fn short_lived_keys_leave_bounded_metadata() {
         while store.deadline().is_some_and(|at| at <= soon) {
             store.expire(soon);
         }
-        assert_eq!((store.len(), store.deletes(), store.groups.len(), store.standing.len()), (0, 10, 0, 10));
+        assert_eq!(
+            (store.len(), store.deletes(), store.groups.len(), store.entries.write_count()),
+            (0, 10, 0, 10)
+        );
         assert_eq!(store.bytes(), 0, "tombstones do not count towards the size");
         assert!(sync_bytes(store) < little + 400, "{} and {little}", sync_bytes(store));
     }
@@ -210,7 +213,7 @@ fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
     assert_eq!(b.counter(&counter), Some(2));
     assert!(b.delete(&counter, days(29)).0);
     b.expire(days(59));
-    assert_eq!((b.deletes(), b.standing.len()), (0, 0));
+    assert_eq!((b.deletes(), b.entries.write_count()), (0, 0));
 }
 
 /// Keys that were deleted and purged while a node was offline are also removed from that node, with little

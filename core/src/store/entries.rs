@@ -1,0 +1,237 @@
+//! The table of entries, indexed by entry key and by write ID.
+//!
+//! This layout determines the memory that a key needs. Entries are packed into numbered slots without gaps, and
+//! the two indexes refer to them by slot number. Each entry key is therefore stored once, and an index's spare
+//! capacity costs a few bytes per entry. Slot numbers are not visible outside this module.
+
+use super::entry_key::Place;
+use super::small_str::SmallStr;
+use super::sorted_list::{Order, Position, SortedList};
+use super::write::{Dot, Siblings, Write};
+use crate::time::Instant;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use core::mem;
+use core::ops::{Index, IndexMut, RangeInclusive};
+
+/// Number of slots in a block, chosen to fill an allocation of 16 KiB.
+const BLOCK_SLOTS: usize = 16 * 1024 / size_of::<Slot>();
+
+/// The live writes of a store, grouped by entry key. No entry is empty.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Entries {
+    slots: Slots,
+    /// The slot numbers, ordered by entry key.
+    by_key: SortedList<SmallStr, KeyItem>,
+    /// The ID and slot number of each write, ordered by ID. Anti-entropy repair uses this index to find the
+    /// writes that a peer is missing without scanning all entries.
+    by_dot: SortedList<Dot, (Dot, u32)>,
+}
+
+#[derive(Debug, Clone)]
+struct Slot {
+    place: Place,
+    writes: Siblings,
+}
+
+/// An item of the index by entry key.
+#[derive(Debug, Clone, Copy)]
+struct KeyItem {
+    slot: u32,
+    /// The abbreviated entry key, which decides most comparisons without reading the slot.
+    abbreviation: u32,
+}
+
+impl Order<SmallStr, KeyItem> for Slots {
+    fn key_of(&self, item: KeyItem) -> SmallStr {
+        self[item.slot].place.text().clone()
+    }
+
+    fn compare_to(&self, key: &SmallStr, bound: Option<&SmallStr>) -> impl Fn(KeyItem) -> Ordering {
+        let abbreviation = key.abbreviate(bound);
+        move |item| item.abbreviation.cmp(&abbreviation).then_with(|| self[item.slot].place.text().cmp(key))
+    }
+
+    fn rebase(&self, item: &mut KeyItem, bound: Option<&SmallStr>) {
+        item.abbreviation = self[item.slot].place.text().abbreviate(bound);
+    }
+}
+
+/// The order of the index by write ID.
+struct ByDot;
+
+impl Order<Dot, (Dot, u32)> for ByDot {
+    fn key_of(&self, (dot, _): (Dot, u32)) -> Dot {
+        dot
+    }
+
+    fn compare_to(&self, key: &Dot, _bound: Option<&Dot>) -> impl Fn((Dot, u32)) -> Ordering {
+        move |(dot, _)| dot.cmp(key)
+    }
+}
+
+impl Entries {
+    /// Returns the number of entries.
+    pub(super) fn len(&self) -> usize {
+        self.by_key.len()
+    }
+
+    /// Returns the number of writes in all entries.
+    pub(super) fn write_count(&self) -> usize {
+        self.by_dot.len()
+    }
+
+    /// Returns the writes stored under `place`, or an empty slice if there is no such entry.
+    pub(super) fn get(&self, place: &Place) -> &[Write] {
+        self.search_key(place.text()).map_or(&[], |position| &self.slots[self.by_key[position].slot].writes)
+    }
+
+    /// Returns an iterator over all entries, in key order.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Place, &[Write])> {
+        self.iter_from("")
+    }
+
+    /// Returns an iterator over the entries whose keys are greater than or equal to `start`, in key order.
+    pub(super) fn iter_from(&self, start: &str) -> impl Iterator<Item = (&Place, &[Write])> + use<'_> {
+        let (Ok(position) | Err(position)) = self.search_key(&SmallStr::new(start));
+        self.by_key
+            .iter_from(position)
+            .map(|item| &self.slots[item.slot])
+            .map(|slot| (&slot.place, &*slot.writes))
+    }
+
+    /// Returns the entry key of the write `dot`, or `None` if the write is not stored.
+    pub(super) fn place_of(&self, dot: Dot) -> Option<&Place> {
+        self.slot_of(dot).map(|slot| &self.slots[slot].place)
+    }
+
+    /// Returns the ID and entry key of each stored write in `dots`, ordered by ID.
+    pub(super) fn places_of(&self, dots: RangeInclusive<Dot>) -> impl Iterator<Item = (Dot, &Place)> {
+        let (Ok(position) | Err(position)) = self.search_dot(*dots.start());
+        let within = self.by_dot.iter_from(position).take_while(move |(dot, _)| dot <= dots.end());
+        within.map(|(dot, slot)| (dot, &self.slots[slot].place))
+    }
+
+    /// Sets the expiry time of the write `dot`. Returns the previous time, or `None` if the write is not stored.
+    pub(super) fn set_expiry(&mut self, dot: Dot, ends: Instant) -> Option<Instant> {
+        let slot = self.slot_of(dot)?;
+        self.slots[slot].writes.find_mut(dot).map(|write| mem::replace(&mut write.ends, ends))
+    }
+
+    /// Removes the writes whose IDs are in `gone` from the entry at `place`, and adds the writes in `more`.
+    /// Creates or removes the entry as needed.
+    ///
+    /// Returns the removed writes, and the results of `summarize` for the entry before and after the change.
+    pub(super) fn replace<T>(
+        &mut self,
+        place: &Place,
+        gone: &[Dot],
+        more: Vec<Write>,
+        summarize: impl Fn(&[Write]) -> T,
+    ) -> (Vec<Write>, T, T) {
+        let slot = match self.search_key(place.text()) {
+            Ok(position) => self.by_key[position].slot,
+            Err(position) => {
+                let slot = u32::try_from(self.len()).expect("a store has fewer than 2^32 entries");
+                self.slots.push(Slot { place: place.clone(), writes: Siblings::default() });
+                self.by_key.insert(position, KeyItem { slot, abbreviation: 0 }, &self.slots);
+                slot
+            }
+        };
+        more.iter().for_each(|write| index_dot(&mut self.by_dot, write.dot, slot));
+        let writes = &mut self.slots[slot].writes;
+        let before = summarize(writes);
+        let removed = writes.replace(gone, more);
+        let after = summarize(writes);
+        if writes.is_empty() {
+            self.remove_slot(slot);
+        }
+        for write in &removed {
+            if let Ok(position) = self.search_dot(write.dot) {
+                self.by_dot.remove(position, &ByDot);
+            }
+        }
+        (removed, before, after)
+    }
+
+    /// Removes an empty entry, and moves the last entry into its slot.
+    fn remove_slot(&mut self, slot: u32) {
+        let last = (self.len() - 1) as u32;
+        self.by_key.remove(self.key_position(slot), &self.slots);
+        if slot != last {
+            let position = self.key_position(last);
+            self.by_key[position].slot = slot;
+            self.slots[last].writes.iter().for_each(|write| index_dot(&mut self.by_dot, write.dot, slot));
+        }
+        let moved = self.slots.pop();
+        if slot != last {
+            self.slots[slot] = moved;
+        }
+    }
+
+    fn key_position(&self, slot: u32) -> Position {
+        self.search_key(self.slots[slot].place.text()).expect("every slot is indexed")
+    }
+
+    fn search_key(&self, key: &SmallStr) -> Result<Position, Position> {
+        self.by_key.search(key, &self.slots)
+    }
+
+    fn search_dot(&self, dot: Dot) -> Result<Position, Position> {
+        self.by_dot.search(&dot, &ByDot)
+    }
+
+    fn slot_of(&self, dot: Dot) -> Option<u32> {
+        self.search_dot(dot).ok().map(|position| self.by_dot[position].1)
+    }
+}
+
+/// Records that the write `dot` is stored in `slot`.
+fn index_dot(by_dot: &mut SortedList<Dot, (Dot, u32)>, dot: Dot, slot: u32) {
+    match by_dot.search(&dot, &ByDot) {
+        Ok(position) => by_dot[position].1 = slot,
+        Err(position) => by_dot.insert(position, (dot, slot), &ByDot),
+    }
+}
+
+/// A vector of slots that grows and shrinks by one block at a time. A single `Vec` would copy all slots when it
+/// grows, and could leave half of its capacity unused.
+#[derive(Debug, Clone, Default)]
+struct Slots {
+    /// All blocks except the last are full, and no block is empty.
+    blocks: Vec<Vec<Slot>>,
+}
+
+impl Slots {
+    fn push(&mut self, slot: Slot) {
+        match self.blocks.last_mut() {
+            Some(block) if block.len() < BLOCK_SLOTS => block.push(slot),
+            last => {
+                // The first block grows on demand, because a simulation has thousands of small stores.
+                let mut block = Vec::with_capacity(if last.is_some() { BLOCK_SLOTS } else { 1 });
+                block.push(slot);
+                self.blocks.push(block);
+            }
+        }
+    }
+
+    fn pop(&mut self) -> Slot {
+        let slot = self.blocks.last_mut().and_then(Vec::pop).expect("there is a slot to remove");
+        self.blocks.pop_if(|block| block.is_empty());
+        slot
+    }
+}
+
+impl Index<u32> for Slots {
+    type Output = Slot;
+
+    fn index(&self, slot: u32) -> &Slot {
+        &self.blocks[slot as usize / BLOCK_SLOTS][slot as usize % BLOCK_SLOTS]
+    }
+}
+
+impl IndexMut<u32> for Slots {
+    fn index_mut(&mut self, slot: u32) -> &mut Slot {
+        &mut self.blocks[slot as usize / BLOCK_SLOTS][slot as usize % BLOCK_SLOTS]
+    }
+}
