@@ -116,8 +116,9 @@ pub enum InvalidMetadata {
     Id,
     /// An instance has too many tags, or an invalid one.
     #[error(
-        "an instance may have at most {INSTANCE_TAGS_MAX} tags; a name must be 1 to {TAG_NAME_BYTES_MAX} letters, \
-         digits, '-', '_', '.' or '/', and a value at most {TAG_VALUE_BYTES_MAX} bytes without control characters"
+        "an instance may have at most {INSTANCE_TAGS_MAX} tags; the name of a tag must be 1 to \
+         {TAG_NAME_BYTES_MAX} letters, digits, '-', '_', '.' or '/', and its value at most \
+         {TAG_VALUE_BYTES_MAX} bytes without control characters"
     )]
     InstanceTags,
     /// An instance has too many labels, or an invalid one.
