@@ -103,7 +103,9 @@ impl<S: State> Engine<S> {
                     Some(hash) => self.on_difference(from, hash, mode, now),
                 }
                 if members == self.membership.list().hash() {
-                    self.instances.on_equal_members(self.membership.list());
+                    if flag == SyncFlag::SYNCED && !self.links.is_browser_client(from) {
+                        self.instances.on_equal_members(self.membership.list());
+                    }
                 } else if self.broadcast.throttle.should_send_list(from, self.pace(), now) {
                     self.outbox(from).list = Some(List::Parts);
                 }

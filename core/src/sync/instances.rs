@@ -6,7 +6,7 @@
 use crate::id::{Generation, NodeId};
 use crate::membership::instance_list::{InstanceList, is_listed};
 use crate::membership::list::MEMBERS_MAX;
-use crate::membership::{Instance, Member, Members};
+use crate::membership::{Instance, Member, Members, Metadata};
 use crate::ordered::{Map, Set};
 use crate::wire::ListVersion;
 use alloc::sync::Arc;
@@ -100,7 +100,12 @@ impl InstanceLists {
 
     /// Updates the set of missing lists after a member's record has changed.
     pub(crate) fn on_record(&mut self, member: &Member) {
-        if self.get(member).is_none() {
+        // A node that is restored from a snapshot can return to a record without a list.
+        let is_superseded = |list: &InstanceList| {
+            let Metadata { version, generation, .. } = member.metadata;
+            generation == list.generation && version > list.version && !is_listed(version)
+        };
+        if self.get(member).is_none_or(is_superseded) {
             self.lists.remove(&member.id);
         }
         if has_list(member) && self.version(member) < member.metadata.version {
@@ -156,7 +161,8 @@ impl InstanceLists {
         }
     }
 
-    /// Drops the targets for unknown members after a peer's member list was equal. Such members were purged.
+    /// Drops the targets for unknown members after a synced peer's member list was equal. Such members
+    /// were purged.
     pub(crate) fn on_equal_members(&mut self, members: &Members) {
         self.targets.retain(|id, _| members.member(id).is_some());
     }
