@@ -8,6 +8,7 @@ mod first_sync;
 mod acks;
 mod browser_clients;
 mod faulty_peer;
+mod instances;
 mod membership;
 mod merge;
 mod plumtree;

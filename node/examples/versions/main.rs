@@ -6,6 +6,7 @@
 
 mod acks;
 mod commands;
+mod instances;
 mod nodes;
 mod updates;
 
@@ -34,6 +35,9 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
         before.compare(&commands::answers(released, current, released)?)
     })?;
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;
+    check("service instances in a mixed cluster", || {
+        instances::released_nodes_relay_instances(released, current)
+    })?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");

@@ -21,6 +21,8 @@ mod trust;
 mod store;
 /// Limits on the size of the store.
 mod capacity;
+/// Service instances and Prometheus service discovery.
+mod instances;
 /// Assignment of keys to owner nodes.
 mod owners;
 /// Invalid frames, and a hand-written gossip client.

@@ -1,0 +1,74 @@
+//! Service instances in a cluster with both versions.
+
+use crate::nodes::{Node, Program, until};
+use anyhow::{Context, ensure};
+use serde_json::Value;
+
+/// Number of instances of one service, which is more than a released node can list for one member.
+const SHOPS: usize = 40;
+
+/// Checks that released nodes see each service, and that current nodes see every instance although they
+/// joined through released nodes.
+pub(crate) fn released_nodes_relay_instances(
+    released: &Program,
+    current: &Program,
+) -> anyhow::Result<String> {
+    let data = current.home().join("instances").display().to_string();
+    let old = Node::start(released, "svc-old", &[])?;
+    let arguments = ["--join", old.url(), "--data-dir", &data];
+    let mut owner = Node::start(current, "svc-owner", &arguments)?;
+    for number in 1..=SHOPS {
+        owner.ask(&format!(
+            "service add shop --id shop:{number:02} --port {number} --label a[0]=b --persist"
+        ))?;
+    }
+    owner.ask("service add db --port 5432 --tag version=17 --persist")?;
+    service(current, &old, "add legacy --port 99")?;
+    let second_old = Node::start(released, "svc-old-2", &["--join", old.url()])?;
+    let new = Node::start(current, "svc-new", &["--join", second_old.url()])?;
+    ensure!(services(current, &new)?.len() == SHOPS + 2, "a node was ready without all instances");
+
+    let converged = |shop_port: u64| {
+        until(&format!("the released nodes to list shop on port {shop_port}"), || {
+            let expected = [("legacy", 99), ("db", 5432), ("shop", shop_port)]
+                .map(|(name, port)| (name.to_owned(), port));
+            Ok(ports(current, &old)? == expected && ports(current, &second_old)? == expected)
+        })
+    };
+    converged(1)?;
+    owner.ask("service add shop --id shop:01 --port 1 --health down --persist")?;
+    converged(2)?;
+    let expected = services(current, &owner)?;
+    until("the health change to reach the other current node", || Ok(services(current, &new)? == expected))?;
+    for node in [&old, &second_old, &new, &owner] {
+        ensure!(node.backup()?.is_empty(), "{} shows instances as keys", node.name());
+    }
+
+    // The released version must open a data directory that contains instances, and leave them in it.
+    let listen = owner.url().trim_start_matches("http://").to_owned();
+    owner.stop()?;
+    let mut downgraded = Node::start_at(released, "svc-owner", &listen, &arguments)?;
+    service(current, &downgraded, "add plain --port 7")?;
+    until("the downgraded node's service", || Ok(ports(current, &new)?.iter().map(|it| it.1).eq([99, 7])))?;
+    downgraded.stop()?;
+    let _owner = Node::start_at(current, "svc-owner", &listen, &arguments)?;
+    converged(2)?;
+    until("the restored instances", || Ok(services(current, &new)? == expected))?;
+    Ok(format!("{} instances on current nodes, 3 services on released nodes", expected.len()))
+}
+
+/// Runs a `service` command with the current binary, because version 0.1.0 does not have it.
+fn service(current: &Program, node: &Node, arguments: &str) -> anyhow::Result<String> {
+    current.ask(&format!("service {arguments} --url {}", node.url()))
+}
+
+fn services(current: &Program, node: &Node) -> anyhow::Result<Vec<Value>> {
+    let list: Value = serde_json::from_str(&service(current, node, "list --json")?)?;
+    list["services"].as_array().cloned().context("the response has no list of services")
+}
+
+/// Returns the name and the port of each service.
+fn ports(current: &Program, node: &Node) -> anyhow::Result<Vec<(String, u64)>> {
+    let port = |service: &Value| Some((service["name"].as_str()?.to_owned(), service["port"].as_u64()?));
+    services(current, node)?.iter().map(port).collect::<Option<_>>().context("a service has no port")
+}
