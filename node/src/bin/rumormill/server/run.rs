@@ -79,10 +79,13 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let (mut ends, mut hangups) = (signals::Terminations::new()?, signals::Hangups::new()?);
     let consul = bind_consul(&settings).await?;
     let consul_pause = consul.as_ref().map(ConsulServer::pause);
-    let node = start_with_dns(builder, consul, &settings).await?;
+    let (node, dns) = start_with_dns(builder, consul, &settings).await?;
     info!(target: "rumormill::run", node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
     let mut checks = Checks::default();
     checks.configure(&settings.services, &node).await;
+    if let Some(dns) = dns {
+        dns.start(&node, settings.dns_ttl_s).await?;
+    }
     if let Some(pause) = consul_pause {
         tokio::spawn(resume_after_first_checks(pause, node.clone()));
     }
@@ -175,18 +178,18 @@ async fn resume_after_first_checks(_pause: Pause, node: NodeHandle) {
     let _ = timeout(FIRST_CHECKS_WAIT, checked).await;
 }
 
-/// Starts the node and its DNS server. The DNS port is bound first, so that the node does not join its
+/// Starts the node and binds its DNS server. The DNS port is bound first, so that the node does not join its
 /// cluster and then exit.
 async fn start_with_dns(
     builder: NodeBuilder,
     consul: Option<ConsulServer>,
     settings: &Settings,
-) -> anyhow::Result<NodeHandle> {
+) -> anyhow::Result<(NodeHandle, Option<DnsServer>)> {
     let start = async || match consul {
         Some(consul) => builder.start_with_consul(consul).await,
         None => builder.start().await,
     };
-    let Some(listen) = &settings.dns else { return start().await.map_err(start_error::explain) };
+    let Some(listen) = &settings.dns else { return Ok((start().await.map_err(start_error::explain)?, None)) };
     let dns = DnsServer::bind(listen).await;
     let dns =
         dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
@@ -198,8 +201,7 @@ async fn start_with_dns(
         );
     }
     let node = start().await.map_err(start_error::explain)?;
-    dns.start(&node, settings.dns_ttl_s).await?;
-    Ok(node)
+    Ok((node, Some(dns)))
 }
 
 fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
