@@ -48,9 +48,10 @@ pub(crate) fn consul_sd_sees_every_change() {
 
 pub(crate) fn http_sd_sees_every_change() {
     sees_every_change("http-sd", |target| {
+        // Prometheus 2.34 does not apply the default type here.
+        let authorization = json!({ "type": "Bearer", "credentials": *TOKEN });
         let url = format!("http://{}/api/v1/prometheus/targets?service={SERVICE}", target.native);
-        let discovery =
-            json!({ "url": url, "authorization": { "credentials": *TOKEN }, "refresh_interval": "1s" });
+        let discovery = json!({ "url": url, "authorization": authorization, "refresh_interval": "1s" });
         start(target, json!({ "http_sd_configs": [discovery] }), "prometheus", PROMETHEUS)
     });
 }
