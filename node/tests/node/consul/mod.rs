@@ -12,6 +12,8 @@ mod keys;
 mod rejections;
 /// Registration, TTL checks and maintenance.
 mod registration;
+/// The settings of the binary.
+mod settings;
 
 use crate::support::{LIMIT, Response, node, request, until};
 use rumormill_node::consul::ConsulServer;
