@@ -58,7 +58,7 @@ pub(crate) enum Command {
     /// Covers mixed-version clusters and commands, stored data, examples and the Rust API. The first run
     /// builds the releases and cargo-semver-checks.
     Released,
-    /// Test the Consul-compatible API with Consul, Traefik and Prometheus (about five minutes)
+    /// Test the Consul-compatible API with Consul, Traefik and Prometheus (a few minutes)
     ///
     /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics is
     /// included if it is on PATH. The last tests measure time, so keep the machine idle.
