@@ -1,4 +1,4 @@
-//! The reads that can block: what they return, and which changes can affect them.
+//! The reads that can block, their results, and the changes that affect them.
 
 use super::answer::Answer;
 use super::context::Context;

@@ -1,5 +1,4 @@
-//! The native API's access rules, TLS and connection limits, for an adapter that serves another HTTP API on its own
-//! port.
+//! Shares the access rules, TLS and connection limits of the native API with an adapter on another port.
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
