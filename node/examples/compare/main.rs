@@ -27,7 +27,7 @@ const ROWS: [(&str, &str, usize); 7] = [
     ("Write latency under that load, p99", " ms", 1),
     ("Write latency on one connection, median", " ms", 2),
     ("Local reads per second", "", 0),
-    ("Next write after the leader (in Rumormill, any node) is killed", " s", 2),
+    ("Next write after the leader (in Rumormill, any node) is killed", " ms", 0),
     ("Resident memory, idle", " MB", 0),
 ];
 
@@ -94,7 +94,7 @@ async fn measure(system: System, program: &Path, span: Duration) -> Result<[f64;
 
     let leader = cluster.leader().await?;
     cluster.kill(leader);
-    let failover = cluster.first_write((leader + 1) % 3).await?.as_secs_f64();
+    let failover = cluster.first_write((leader + 1) % 3).await?.as_secs_f64() * 1e3;
     let (median, p99) = (writes.latency_ms(0.5), writes.latency_ms(0.99));
     Ok([writes.per_second(), median, p99, single.latency_ms(0.5), reads.per_second(), failover, idle])
 }
