@@ -1,32 +1,17 @@
 //! Nodes whose disk is full. Each test mounts a small file system in a private mount namespace.
 
-use crate::{Process, client, data_directory, home, output, program, text, until};
+use crate::{Process, client, data_directory, output, text, until};
 use reqwest::Method;
 use serde_json::{Value, json};
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-fn start(name: &str, listen: &str, data: &Path, further: &[&str]) -> Process {
-    let data = data.display().to_string();
-    Process::start(name, listen, &[&["--data-dir", &data][..], further].concat())
-}
-
 pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
-    let data = data_directory("full");
-    std::fs::create_dir_all(&data).expect("a writable directory");
-    // Runs a command with a 2 MB file system that is almost filled by another file.
-    let on_small_disk = || {
-        let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--mount", "sh", "-c"]);
-        let mount = "mount -t tmpfs -o size=2m none \"$1\" && head -c 1900000 /dev/zero > \"$1\"/filler && shift && exec \"$@\"";
-        command.arg(mount).arg("sh").arg(&data);
-        command
-    };
-    let mut command = on_small_disk();
-    command.arg(program()).env("XDG_CONFIG_HOME", home());
-    let node =
-        Process::start_by(command, "full", "127.0.0.1:0", &["--data-dir", &data.display().to_string()]);
+    let disk = SmallDisk::mount("full", 2_048);
+    let filler = disk.path.join("filler");
+    std::fs::write(&filler, vec![0; 1_900_000]).expect("almost fill the disk");
+    let node = Process::start_with_data("full", "127.0.0.1:0", &disk.path, &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let write = |number: u32| {
         let value = json!({ "value": "x".repeat(50_000) });
@@ -51,9 +36,7 @@ pub(crate) fn node_with_a_full_disk_keeps_serving_and_reports_it() {
     );
     node.logged("failed to write to disk").expect("the failure is logged");
 
-    // The mount is visible only through the root directory of the node's process.
-    let root = format!("/proc/{}/root{}", node.running.0.id(), data.display());
-    std::fs::remove_file(format!("{root}/filler")).expect("the path exists");
+    std::fs::remove_file(filler).expect("the path exists");
     until("disk writes to succeed", || why(&node).is_none().then_some(()));
     write(writes + 1).expect("space was freed");
 }
@@ -101,7 +84,7 @@ fn exit_code_after_sigterm(node: &mut Process) -> Option<i32> {
 
 pub(crate) fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
     let disk = SmallDisk::mount("filled", 4_096);
-    let mut node = start("a", "127.0.0.1:0", &disk.path, &["--drain-ms", "0"]);
+    let mut node = Process::start_with_data("a", "127.0.0.1:0", &disk.path, &["--drain-ms", "0"]);
     // Deleting all keys, then only the oldest half. The second round needs the reserve to have been restored.
     for (value_bytes, divisor) in [(50_000, 1), (20_000, 2)] {
         let keys = fill(&node, value_bytes);
@@ -114,7 +97,7 @@ pub(crate) fn deleting_keys_frees_a_disk_that_the_state_file_filled() {
     let keys = |node: &Process| node.request(&["status"])["store"]["keys"].clone();
     let before = keys(&node);
     assert_eq!(exit_code_after_sigterm(&mut node), Some(0));
-    assert_eq!(keys(&start("a", "127.0.0.1:0", &disk.path, &[])), before);
+    assert_eq!(keys(&Process::start_with_data("a", "127.0.0.1:0", &disk.path, &[])), before);
 }
 
 pub(crate) fn failed_first_start_on_a_full_disk_leaves_no_damaged_file() {

@@ -3,14 +3,8 @@ use axum::http::Method;
 use rumormill_node::Node;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::thread;
-
-fn start(name: &str, listen: &str, data: &Path, further: &[&str]) -> Process {
-    let data = data.display().to_string();
-    Process::start(name, listen, &[&["--data-dir", &data][..], further].concat())
-}
 
 /// restatedev/restate #5303: the host name or the port has changed since the last start.
 #[tokio::test]
@@ -64,10 +58,10 @@ fn durable_writes_survive_killing_all_nodes() {
     let first: SocketAddr = free_ports(3).parse().expect("an address");
     let listen: Vec<String> =
         (0..3).map(|next| SocketAddr::new(first.ip(), first.port() + next).to_string()).collect();
-    let mut nodes = vec![start("a", &listen[0], &places[0], &[])];
+    let mut nodes = vec![Process::start_with_data("a", &listen[0], &places[0], &[])];
     for ((name, place), at) in names.iter().zip(&places).zip(&listen).skip(1) {
         let first = nodes[0].url.clone();
-        nodes.push(start(name, at, place, &["--join", &first]));
+        nodes.push(Process::start_with_data(name, at, place, &["--join", &first]));
     }
     let acknowledged = Arc::new(Mutex::new(Acknowledged::default()));
     for round in 0..4 {
@@ -87,7 +81,11 @@ fn durable_writes_survive_killing_all_nodes() {
         writers.into_iter().for_each(|writer| writer.join().expect("a writer finishes"));
         nodes.clear();
         nodes.extend(
-            names.iter().zip(&places).zip(&listen).map(|((name, place), at)| start(name, at, place, &[])),
+            names
+                .iter()
+                .zip(&places)
+                .zip(&listen)
+                .map(|((name, place), at)| Process::start_with_data(name, at, place, &[])),
         );
 
         let acknowledged = acknowledged.lock().expect("no writer panics");
@@ -115,8 +113,8 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
     let directories = ["rejoin-a", "rejoin-b"].map(data_directory);
     let first: SocketAddr = free_ports(2).parse().expect("an address");
     let listen = [first.to_string(), SocketAddr::new(first.ip(), first.port() + 1).to_string()];
-    let a = start("a", &listen[0], &directories[0], &[]);
-    let b = start("b", &listen[1], &directories[1], &["--join", &a.url]);
+    let a = Process::start_with_data("a", &listen[0], &directories[0], &[]);
+    let b = Process::start_with_data("b", &listen[1], &directories[1], &["--join", &a.url]);
     a.holds("b", "alive");
     let token = succeeds(&["token", "--role", "write"]);
     a.request(&["revoke", token.trim()]);
@@ -124,7 +122,8 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
         super::terminate(&node.running.0);
         until("the node to exit", || node.running.0.try_wait().expect("waitable"));
     }
-    let [a, b] = [("a", 0), ("b", 1)].map(|(name, at)| start(name, &listen[at], &directories[at], &[]));
+    let [a, b] = [("a", 0), ("b", 1)]
+        .map(|(name, at)| Process::start_with_data(name, &listen[at], &directories[at], &[]));
     // Send the request immediately, before the node can have received the revocation from its peer.
     let (url, token) = (a.url.as_str(), token.trim());
     fails(&["set", "evil", "1", "--url", url, "--token", token], 1, &["the token was revoked"]);
@@ -135,7 +134,7 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
 #[test]
 fn data_directory_is_restricted_to_one_process_and_one_node() {
     let data = data_directory("one");
-    let node = start("a", "127.0.0.1:0", &data, &[]);
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     node.request(&["set", "colour", "blue"]);
     assert_eq!(node.request(&["status"])["disk"]["refused"], Value::Null);
     let text = data.display().to_string();
@@ -145,7 +144,7 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
     super::terminate(&node.running.0);
     until("the node to exit", || node.running.0.try_wait().expect("waitable"));
     fails(&[&run[..], &["b"]].concat(), 1, &["node 'a' of cluster 'rumormill'; start with these names"]);
-    let node = start("a", "127.0.0.1:0", &data, &[]);
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     assert_eq!(node.request(&["get", "colour"])["value"], "blue");
 }
 
@@ -153,7 +152,7 @@ fn data_directory_is_restricted_to_one_process_and_one_node() {
 #[test]
 fn removed_state_file_is_rewritten() {
     let data = data_directory("removed");
-    let node = start("a", "127.0.0.1:0", &data, &[]);
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let write = |key: &str| {
         let (path, body) = (format!("keys/{key}?durable=true"), json!({ "value": 1 }));
@@ -167,7 +166,7 @@ fn removed_state_file_is_rewritten() {
     until("a durable write", || write("later").then_some(()));
     kill(node.running.0.id());
     drop(node);
-    let node = start("a", "127.0.0.1:0", &data, &[]);
+    let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     for key in ["before", "after", "later"] {
         assert_eq!(node.request(&["get", key])["value"], 1, "{key}");
     }

@@ -131,6 +131,12 @@ impl Process {
         Self::start_by(rumormill(&[]), name, listen, further)
     }
 
+    /// Starts a node with the data directory `data`.
+    pub(crate) fn start_with_data(name: &str, listen: &str, data: &Path, further: &[&str]) -> Self {
+        let data = data.display().to_string();
+        Self::start(name, listen, &[&["--data-dir", &data][..], further].concat())
+    }
+
     /// Starts a node with `command`, which must accept the binary's arguments.
     pub(crate) fn start_by(mut command: Command, name: &str, listen: &str, further: &[&str]) -> Self {
         let mut arguments = vec!["run", "--name", name, "--listen", listen, "--log-format", "json"];
