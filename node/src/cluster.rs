@@ -129,7 +129,7 @@ pub fn address_warning(address: &str) -> Option<String> {
         Some(host) if host.parse::<IpAddr>().is_ok() => None,
         Some(_) => Some(format!(
             "the address '{address}' is a host name, so DNS returns only an alias (CNAME) for the service, which \
-             most programs cannot follow; use an IP address, or look up the service's SRV record"
+             most programs cannot follow; use an IP address, or look up the SRV record `_NAME._tcp`"
         )),
         None => Some(format!(
             "the address '{address}' is not a valid host, so DNS and templates omit the instance; use an IP \

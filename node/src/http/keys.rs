@@ -11,7 +11,7 @@ use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use crate::write::{ChangeError, Checked, Condition};
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
@@ -364,7 +364,7 @@ async fn change_set(
 ))]
 async fn seen(
     State(node): State<NodeHandle>,
-    Path((writer, generation)): Path<(NodeId, u64)>,
+    Named((writer, generation)): Named<(NodeId, u64)>,
 ) -> Result<Json<SeenView>, Failure> {
     Ok(Json(peers::seen_here(&node, writer, Generation(generation)).await?))
 }

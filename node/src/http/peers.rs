@@ -12,8 +12,8 @@ use crate::runtime::clock::is_of_generation;
 use hyper::Method;
 use rumormill_api::exact::Reply;
 use rumormill_api::{
-    ArrivalView, IncidentList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Role,
-    SeenView, ServiceList, StatusView, exact,
+    ArrivalView, IncidentList, InstanceList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX,
+    Role, SeenView, StatusView, exact,
 };
 use rumormill_core::store::Key;
 use rumormill_core::{Event, Generation, Kind, NodeId, TraceEvent, TraceRecord, Writer};
@@ -62,7 +62,9 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
     let stopped = |error: Stopped| error.to_string();
     Ok(match query {
         PeerQuery::Members => json(&MemberList { members: node.members().await.map_err(stopped)? }),
-        PeerQuery::Services => json(&ServiceList { services: node.services().await.map_err(stopped)? }),
+        PeerQuery::Services => {
+            json(&InstanceList::new(node.catalog().await.map_err(stopped)?.instances.clone()))
+        }
         PeerQuery::Incidents => {
             json(&node.call(|driver| driver.listener.incidents.list()).await.map_err(stopped)?)
         }
@@ -108,7 +110,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
     let client = client(node, at, role).await?;
     match query {
         PeerQuery::Members => Ok(json(&in_time(at, client.get::<MemberList>("members")).await?)),
-        PeerQuery::Services => Ok(json(&in_time(at, client.get::<ServiceList>("services")).await?)),
+        PeerQuery::Services => Ok(json(&in_time(at, client.get::<InstanceList>("services")).await?)),
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
         PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
         PeerQuery::ZoneTag => Err("the zone tag is available only from the observed node".to_owned()),

@@ -358,6 +358,7 @@ async fn write_waits_for_requested_acks() {
     let few = put("/api/v1/keys/k2?acks=2").await;
     assert_eq!((few.status, few.headers["rumormill-acks"].as_str()), (202, "1"), "{few:?}");
     assert_eq!(few.json()["value"], 1);
+    check_problem(&request(&nodes[0], "GET", "/api/v1/seen/a/x", &[], "").await, 400, "invalid-path", "x");
     check_problem(&put("/api/v1/keys/k?acks=17").await, 400, "invalid-query", "acks must be 1 to 16");
     check_problem(&put("/api/v1/keys/k3?durable=true").await, 409, "no-disk", "has no data directory");
     assert_eq!(

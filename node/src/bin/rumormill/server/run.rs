@@ -286,7 +286,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         error!(target: "rumormill::run", %why, "failed to apply the reloaded configuration");
         return settings;
     }
-    info!(target: "rumormill::run", log = log.filter(), tuning = ?next.tuning, "reloaded the configuration");
+    info!(target: "rumormill::run", log = log.filter(), tuning = %serde_json::json!(next.tuning), "reloaded the configuration");
     let fixed = known()
         .into_iter()
         .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
