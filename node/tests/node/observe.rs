@@ -317,9 +317,12 @@ async fn slow_observer_gets_count_of_dropped_trace_records() {
     for count in 0..300 {
         node.set(&format!("large/{count}"), "x".repeat(60_000)).await.expect("set");
     }
+    // Stop the clock, or a slow machine could reach the node's write timeout before the observer reads again.
+    tokio::time::pause();
     for count in 0..2 * OBSERVED_MAX {
         node.set("hot", count).await.expect("set");
     }
+    tokio::time::resume();
     let dropped = observer
         .find(|notice| match notice {
             ServerMessage::Trace { dropped, .. } if dropped > 0 => Some(dropped),
