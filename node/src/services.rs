@@ -58,7 +58,7 @@ pub struct Registered {
 }
 
 impl Registered {
-    fn new(id: &str, service: &Service, replaced: Option<Instance>) -> Self {
+    fn new(Instance { id, service, persist, .. }: &Instance, replaced: Option<Instance>) -> Self {
         let old = replaced.as_ref().map(|old| &old.service);
         let port = old.and_then(|old| old.port).filter(|port| Some(*port) != service.port).map(|port| {
             format!(
@@ -68,7 +68,16 @@ impl Registered {
         });
         let address =
             service.address.as_deref().filter(|_| old.is_none_or(|old| old.address != service.address));
-        Self { warnings: port.into_iter().chain(address.and_then(address_warning)).collect(), replaced }
+        let name = old.map(|old| &old.name).filter(|name| **name != service.name).map(|name| {
+            format!("replaced the instance '{id}' of the service '{name}'; to keep both, use another --id")
+        });
+        let persistence = replaced.as_ref().filter(|old| old.persist && !persist).map(|_| {
+            format!(
+                "the instance '{id}' no longer survives a restart; add it again with --persist to keep it"
+            )
+        });
+        let warnings = [name.or(port), persistence, address.and_then(address_warning)];
+        Self { warnings: warnings.into_iter().flatten().collect(), replaced }
     }
 }
 
@@ -100,10 +109,10 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the instance is invalid or exceeds a limit, if the disk write fails, or if the node has stopped.
     pub async fn register(&self, instance: Instance) -> Result<Registered, InstanceError> {
-        let (id, service) = (instance.id.clone(), instance.service.clone());
+        let new = instance.clone();
         let replaced =
-            self.change_instance(&id, move |engine, _, now| engine.register(instance, now)).await?;
-        Ok(Registered::new(&id, &service, replaced))
+            self.change_instance(&new.id, move |engine, _, now| engine.register(instance, now)).await?;
+        Ok(Registered::new(&new, replaced))
     }
 
     /// Removes an instance of this node. Returns `false` if there is none with that ID.

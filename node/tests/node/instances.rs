@@ -136,6 +136,20 @@ fn persist_flag_keeps_an_instance_after_a_kill() {
     fails(&["service", "add", "shop", "--persist", "--url", &peer.url], 1, &["--data-dir"]);
 }
 
+#[tokio::test]
+async fn replacing_another_service_or_dropping_persistence_causes_a_warning() {
+    let node = node("replaced").start().await.expect("start");
+    let register = async |name: &str, persist: bool| {
+        let mut instance = rumormill_node::Instance::new(rumormill_node::Service::new(name)).with_id("one");
+        instance.persist = persist;
+        node.register(instance).await.expect("a valid instance").warnings.concat()
+    };
+    assert_eq!(register("shop", true).await, "");
+    assert!(register("shop", false).await.contains("--persist"));
+    assert!(register("mail", false).await.contains("of the service 'shop'"));
+    assert_eq!(register("mail", true).await, "");
+}
+
 #[test]
 fn cli_warns_of_replaced_ports_and_host_names() {
     let node = Process::start("warned", "127.0.0.1:0", &[]);
