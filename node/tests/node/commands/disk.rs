@@ -205,7 +205,7 @@ fn binary_value_survives_backup_and_restore() {
     let restored = new.request(&["restore", "--overwrite", &file.display().to_string()]);
     assert_eq!((&restored["written"], &restored["replaced"]), (&json!(2), &json!(1)), "{restored}");
     for (key, value, binary) in values {
-        let read: Value = runtime.block_on(client(&new.url).get(&format!("keys/{key}"))).expect("restored");
+        let read = new.request(&["get", key]);
         assert!(read["value"] == value && (read["binary"] == true) == binary, "{key}");
     }
 }

@@ -82,7 +82,14 @@ fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
 fn dash_reads_from_stdin() {
     let node = Process::start("piped", "127.0.0.1:0", &[]);
     let url = ["--url", &node.url];
-    for (bytes, expected) in [(&b"blue\n"[..], "blue"), (b"two\r\nlines\r\n", "two\r\nlines"), (b"", "")] {
+    for (bytes, expected) in [
+        (&b"blue\n"[..], "blue"),
+        (b"two\r\nlines\r\n", "two\r\nlines"),
+        (b"", ""),
+        (b"a\0b\0", "ab"),
+        (b"a\0b", "a\0b"),
+        (b"\0\x01\x02\x03", "\0\x01\x02\x03"),
+    ] {
         let set = piped(&[&["set", "color", "-"][..], &url].concat(), bytes);
         assert!(set.status.success(), "{}", text(&set.stderr));
         assert_eq!(succeeds(&[&["get", "color", "--no-newline"][..], &url].concat()), expected);

@@ -89,6 +89,8 @@ fn calculation_that_rounds_a_number_is_explicit_or_causes_a_warning() {
     let fixture = Fixture::new("template-arithmetic", "");
     fixture.run("rumormill set pi 3.14159265358979323846 --value-json; rumormill set half 0.5 --value-json");
     fixture.run("rumormill set big 18446744073709551616 --value-json");
+    fixture.run("rumormill set odd 9007199254740993.5 --value-json; rumormill set huge 1e45 --value-json");
+    fixture.fails("echo '{{ key(\"huge\") | int }}' | rumormill render - -", 2, "128 bits");
     for (template, text, has_warning) in [
         ("{{ key('big') + 1 }} {{ key('half') * 3 }}", "18446744073709551617 1.5", false),
         (
@@ -96,6 +98,7 @@ fn calculation_that_rounds_a_number_is_explicit_or_causes_a_warning() {
             "false 3.14 3.14159265358979323846",
             false,
         ),
+        ("{{ key('odd') | int }} {{ key('big') | int }}", "9007199254740993 18446744073709551616", false),
         ("{{ key('pi') > 4 }} {{ key('pi') > 3 }}", "false true", true),
         ("{{ key('pi') * 2 }}", "6.283185307179586", true),
     ] {

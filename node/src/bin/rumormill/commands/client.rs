@@ -237,10 +237,10 @@ async fn members(target: &Target) -> anyhow::Result<()> {
 
 async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
     let path = format!("keys?prefix={}", query_value(prefix));
-    let list: KeyList = client(target)?.get(&path).await.map_err(explain)?;
     if target.json {
-        return print_json(&list);
+        return print_response(&path, target).await;
     }
+    let list: KeyList = client(target)?.get(&path).await.map_err(explain)?;
     let rows: Vec<_> = list
         .keys
         .iter()
@@ -252,12 +252,17 @@ async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
 }
 
+/// Prints a response verbatim, including the fields that the released response types lack.
+async fn print_response(path: &str, target: &Target) -> anyhow::Result<()> {
+    print_json(&client(target)?.get::<Json>(path).await.map_err(explain)?)
+}
+
 async fn get(key: &str, no_newline: bool, target: &Target) -> anyhow::Result<()> {
     let path = format!("keys/{}", key_path(key));
-    let entry: EntryView = client(target)?.get(&path).await.map_err(explain)?;
     if target.json {
-        return print_json(&entry);
+        return print_response(&path, target).await;
     }
+    let entry: EntryView = client(target)?.get(&path).await.map_err(explain)?;
     print(&format!("{}{}", plain(&entry.value), if no_newline { "" } else { "\n" }))
 }
 

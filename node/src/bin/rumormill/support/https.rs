@@ -73,12 +73,18 @@ fn explain(error: io::Error) -> anyhow::Error {
         return anyhow!("the TLS handshake failed: {error}");
     };
     match flaw {
-        CertificateError::ExpiredContext { .. } => anyhow!("the certificate has expired; renew it"),
-        CertificateError::NotValidYetContext { .. } => {
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
+            anyhow!("the certificate has expired; renew it")
+        }
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
             anyhow!("the certificate is not valid yet; check the clocks")
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
             anyhow!("the certificate is for another name; set 'server_name' ({flaw})")
+        }
+        // A self-signed certificate is often reported as `Other`, whose text is only debug output.
+        CertificateError::UnknownIssuer | CertificateError::Other(_) => {
+            anyhow!("the certificate is not trusted; set 'ca' to its issuer's certificate")
         }
         _ => anyhow!("the certificate is not trusted; set 'ca' to its issuer's certificate ({flaw})"),
     }

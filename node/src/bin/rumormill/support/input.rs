@@ -22,12 +22,26 @@ fn bytes(path: &Path) -> Result<Vec<u8>, String> {
 /// Reads a value from stdin and strips one trailing line ending, such as the one that `echo` appends.
 pub(crate) fn value() -> Result<String, String> {
     let bytes = stdin().map_err(|error| format!("failed to read stdin: {error}"))?;
-    let mut text = decode_text(&bytes).map_err(|error| format!("stdin: {error}"))?;
+    let mut text = decode_value(bytes)?;
     if text.ends_with('\n') {
         text.pop();
         text.truncate(text.strip_suffix('\r').unwrap_or(&text).len());
     }
     Ok(text)
+}
+
+/// Decodes a value. A zero in the first two bytes indicates UTF-16 only if the result looks like text, because a
+/// wrong guess would store a different value.
+fn decode_value(bytes: Vec<u8>) -> Result<String, String> {
+    let decoded = decode_text(&bytes).map_err(|error| format!("stdin: {error}"));
+    let is_text = |text: &String| {
+        bytes.len().is_multiple_of(2) && text.chars().all(|c| c.is_whitespace() || !c.is_control())
+    };
+    if !bytes.iter().take(2).any(|byte| *byte == 0) || decoded.as_ref().is_ok_and(is_text) {
+        return decoded;
+    }
+    String::from_utf8(bytes)
+        .map_err(|_| "stdin is not text; write binary values through the HTTP API".to_owned())
 }
 
 fn stdin() -> io::Result<Vec<u8>> {

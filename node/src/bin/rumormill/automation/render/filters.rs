@@ -77,10 +77,28 @@ fn checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value
             require_defined(state, argument)?;
         }
         if let Some(long) = argument.downcast_object::<Long>().filter(|_| NUMERIC.contains(&name)) {
-            *argument = long.float.into();
+            *argument = match long.text.as_deref().filter(|_| name == "int").and_then(integer_part) {
+                Some(integer) => integer.into(),
+                None => long.float.into(),
+            };
         }
     }
+    // The built-in filter would return the nearest integer that fits.
+    let is_too_large = |it: &Value| {
+        !it.is_integer() && f64::try_from(it.clone()).is_ok_and(|it| it.abs() >= i128::MAX as f64)
+    };
+    if name == "int" && arguments.first().is_some_and(is_too_large) {
+        return Err(Error::new(
+            ErrorKind::InvalidOperation,
+            "the number does not fit in 128 bits; omit `| int`",
+        ));
+    }
     built_in.apply_filter(name, &arguments)
+}
+
+/// Returns the digits before the decimal point, if the number has no exponent and they fit in 128 bits.
+fn integer_part(number: &str) -> Option<i128> {
+    number.split_once('.').filter(|(_, fraction)| !fraction.contains(['e', 'E']))?.0.parse().ok()
 }
 
 /// Rewrites the arguments of `join(separator, attribute)` to those of `map(attribute=…) | join(separator)`.
