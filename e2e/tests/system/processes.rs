@@ -48,7 +48,9 @@ pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     let directory = std::env::temp_dir().join(format!("rumormill-shared-{}", std::process::id()));
     let (data, copy) = (directory.join("data"), directory.join("rumormill"));
     fs::create_dir_all(&directory).expect("create the directory");
-    fs::copy(program(), &copy).expect("copy the binary");
+    // If this process wrote the copy, a child that another test is starting could inherit the open file, and running
+    // the copy would fail with ETXTBSY.
+    assert!(Command::new("cp").arg(program()).arg(&copy).status().expect("run `cp`").success());
     let (owner, other, group) = (3001, 3002, 2000);
     // Runs a node as this user, and returns the key's value before it is overwritten.
     let replace = |user: u32, value: &str| {
