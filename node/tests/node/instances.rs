@@ -140,7 +140,7 @@ fn persist_flag_keeps_an_instance_after_a_kill() {
 async fn replacing_another_service_or_dropping_persistence_causes_a_warning() {
     let node = node("replaced").start().await.expect("start");
     let register = async |name: &str, persist: bool| {
-        let mut instance = rumormill_node::Instance::new(rumormill_node::Service::new(name)).with_id("one");
+        let mut instance = Instance::new(Service::new(name)).with_id("one");
         instance.persist = persist;
         node.register(instance).await.expect("a valid instance").warnings.concat()
     };
