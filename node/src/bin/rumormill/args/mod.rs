@@ -5,11 +5,13 @@ mod client;
 mod help;
 mod key;
 pub(crate) mod parse;
+mod token;
 
 pub(crate) use client::{
     BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
 };
 pub(crate) use key::KeyArgs;
+pub(crate) use token::TokenArgs;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use help::GroupedHelp;
@@ -17,7 +19,6 @@ use rumormill_api::Role;
 use rumormill_core::{Mode, Strategy};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN};
 use rumormill_node::maelstrom::Workload;
-use rumormill_node::trust::TOKEN_LIFETIME_MAX;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -117,32 +118,6 @@ pub(crate) struct KeygenArgs {
 }
 
 #[derive(Debug, Clone, ClapArgs)]
-#[command(after_help = "\
-Roles (each includes the permissions of those above it):
-  metrics  read /metrics
-  read     read keys, members, services, configuration and trace
-  write    write keys, publish services, join as a browser client
-  admin    change the configuration, join and leave, forget members, revoke tokens
-
-Examples:
-  rumormill token --role read --for 30d
-  curl -H \"Authorization: Bearer $(rumormill token --role read)\" http://127.0.0.1:7700/api/v1/keys
-  rumormill revoke TOKEN")]
-pub(crate) struct TokenArgs {
-    /// The token's role: metrics, read, write or admin
-    #[arg(long, default_value_t = Role::Read)]
-    pub(crate) role: Role,
-    /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
-    #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
-    pub(crate) lifetime: std::time::Duration,
-    #[command(flatten)]
-    pub(crate) key: KeyArgs,
-    /// Name of the cluster in which the token is valid
-    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER")]
-    pub(crate) cluster: String,
-}
-
-#[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct DashboardArgs {
     /// The dashboard's role: read, write or admin
     #[arg(long, default_value_t = Role::Admin)]
@@ -152,22 +127,6 @@ pub(crate) struct DashboardArgs {
     pub(crate) no_open: bool,
     #[command(flatten)]
     pub(crate) target: Target,
-}
-
-/// Parses a token lifetime: a number followed by s, m, h or d.
-fn lifetime(text: &str) -> Result<std::time::Duration, String> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 24 * 3_600)];
-    let read = units.iter().find_map(|(unit, seconds)| {
-        let number: u64 = text.strip_suffix(*unit)?.parse().ok()?;
-        number.checked_mul(*seconds).map(std::time::Duration::from_secs)
-    });
-    match read {
-        Some(time) if time.is_zero() || time > TOKEN_LIFETIME_MAX => {
-            Err("must be between 1s and 365d".to_owned())
-        }
-        Some(time) => Ok(time),
-        None => Err("must be a number followed by s, m, h or d, such as 30d".to_owned()),
-    }
 }
 
 #[derive(Debug, Clone, ClapArgs)]
