@@ -39,6 +39,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .merge(super::services::router())
         .merge(super::prometheus::router())
         .merge(keys::router())
+        .merge(super::history::router())
         .routes(routes!(watch))
         .merge(cluster::router())
         .merge(config::router())

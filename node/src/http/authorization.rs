@@ -43,6 +43,8 @@ pub(super) fn need(method: &Method, path: &str) -> Need {
         "codes" => Need::Key,
         // The document is public and identical on all nodes.
         "openapi.json" if reads => Need::Nothing,
+        // The history contains deleted values.
+        "history" => Need::Role(Role::Admin),
         _ if reads => Need::Role(Role::Read),
         "keys" | "counters" | "sets" | "services" => Need::Role(Role::Write),
         _ => Need::Role(Role::Admin),

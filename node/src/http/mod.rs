@@ -14,6 +14,7 @@ mod config;
 mod authentication;
 pub(crate) mod frontend;
 mod gossip;
+mod history;
 mod authorization;
 mod keys;
 mod cluster;
