@@ -8,6 +8,7 @@
 pub mod http;
 pub mod cluster;
 mod extension;
+pub mod history;
 pub mod incidents;
 mod instances;
 #[cfg_attr(not(semver_checks), doc(hidden))]

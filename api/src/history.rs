@@ -1,0 +1,173 @@
+//! The history of registers, and rollback.
+//!
+//! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
+
+use crate::exact::Json;
+use rumormill_core::NodeId;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// Response to `GET history/keys/{key}`: the versions of a register that the responding node has seen.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct KeyHistory {
+    /// `false` if the node records no history. `versions` is then empty.
+    pub enabled: bool,
+    /// The versions, newest first. The current version comes first.
+    pub versions: Vec<VersionView>,
+}
+
+/// Response to `GET history/changes`: the recent versions of all registers.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ChangeList {
+    /// `false` if the node records no history. `changes` is then empty.
+    pub enabled: bool,
+    /// The earliest time to which the node can roll back a prefix, in microseconds since the Unix epoch.
+    pub since_us: u64,
+    /// The versions, newest first.
+    pub changes: Vec<VersionView>,
+    /// The `before_us` of the next page of results. Null on the last page.
+    pub next_before_us: Option<u64>,
+}
+
+/// One version of a register: a value or a delete.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct VersionView {
+    /// Key of the register.
+    pub key: String,
+    /// ID of the write as 16 hexadecimal digits, equal on all nodes. It is not the entry's `ETag`.
+    pub id: String,
+    /// The value. Absent for a delete.
+    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    pub value: Option<Json>,
+    /// Whether this version is a delete.
+    pub deleted: bool,
+    /// Whether the value is binary.
+    pub binary: bool,
+    /// Whether the key had no value before this version.
+    pub created: bool,
+    /// Time of the write on the writer's clock, in microseconds since the Unix epoch. For a delete without a
+    /// timestamp, the time at which the responding node received it.
+    pub at_us: u64,
+    /// The node that made the write. Null for a delete that was inferred during anti-entropy repair.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    pub node: Option<NodeId>,
+    /// Name of the access token that made the write. Empty if the writer used no named token, and null if
+    /// that is unknown.
+    pub token: Option<String>,
+    /// Whether the version is current, was replaced, or lost a conflict.
+    pub state: VersionState,
+    /// Whether versions may be missing directly before this one.
+    pub gap_before: bool,
+}
+
+/// Deserializes a present field as `Some` even if it is `null`, which is a valid value.
+fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(field).map(Some)
+}
+
+/// The state of a version.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum VersionState {
+    /// Reads return this version.
+    #[default]
+    Current,
+    /// A later write replaced this version.
+    Replaced,
+    /// A concurrent write won against this version.
+    Lost,
+}
+
+/// Response to `DELETE history/keys/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PurgeView {
+    /// Key of the register.
+    pub key: String,
+    /// Number of versions that the responding node has removed.
+    pub purged: u64,
+}
+
+/// Request body of `POST rollback/keys/{key}`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct KeyRollback {
+    /// ID of the version to restore. Defaults to the version before the current one.
+    pub version: Option<String>,
+    /// Only report the change.
+    pub dry_run: bool,
+}
+
+/// Request body of `POST rollback`, which restores the registers under a prefix to their state at a time.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PrefixRollback {
+    /// The prefix of the keys to restore. An empty prefix selects all keys.
+    pub prefix: String,
+    /// The time, in microseconds since the Unix epoch.
+    pub to_us: u64,
+    /// Only report the changes.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The `plan` of an earlier dry run. The rollback fails if it would now make other changes.
+    #[serde(default)]
+    pub plan: Option<String>,
+}
+
+/// Response to a rollback.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RollbackView {
+    /// `false` after a dry run.
+    pub applied: bool,
+    /// Hash of the changes and of the versions that they replace.
+    pub plan: String,
+    /// The changes, sorted by key. Keys that already have the requested value are omitted.
+    pub changes: Vec<RollbackChange>,
+    /// The keys that a rollback cannot restore and leaves unchanged, sorted by key.
+    pub skipped: Vec<SkippedKey>,
+}
+
+/// A write that a rollback makes.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RollbackChange {
+    /// Key of the register.
+    pub key: String,
+    /// The restored value. Absent if the rollback deletes the key.
+    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    pub value: Option<Json>,
+    /// Whether the rollback deletes the key.
+    pub deleted: bool,
+    /// Whether the value is binary.
+    pub binary: bool,
+    /// Whether the key had no value before the rollback.
+    pub created: bool,
+    /// ID of the restored version. Null if the key did not exist yet.
+    pub version: Option<String>,
+}
+
+/// A key that a rollback cannot restore.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct SkippedKey {
+    /// The key.
+    pub key: String,
+    /// `counter`, `set`, `multi-value`, `ttl` or `purged`.
+    pub reason: String,
+}
