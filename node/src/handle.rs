@@ -117,7 +117,7 @@ pub enum JoinError {
 /// Cloning is cheap, and all clones refer to the same node. Dropping the handles does not stop the node; call
 /// [`NodeHandle::shutdown`] for that.
 #[derive(Debug, Clone)]
-pub struct NodeHandle(pub(crate) Arc<Inner>);
+pub struct NodeHandle(pub(crate) Arc<Inner>, Option<Arc<str>>);
 
 #[derive(Debug)]
 pub(crate) struct Inner {
@@ -144,7 +144,17 @@ pub(crate) struct Inner {
 
 impl NodeHandle {
     pub(crate) fn new(inner: Inner) -> Self {
-        Self(Arc::new(inner))
+        Self(Arc::new(inner), None)
+    }
+
+    /// Returns a handle whose writes the history attributes to the access token called `name`.
+    pub(crate) fn with_author(&self, name: Option<&str>) -> Self {
+        Self(self.0.clone(), name.map(Arc::from))
+    }
+
+    /// Returns the name of the access token to which this handle's writes are attributed.
+    pub(crate) fn author(&self) -> Option<Arc<str>> {
+        self.1.clone()
     }
 
     pub(crate) fn zone_tag(&self) -> &str {
