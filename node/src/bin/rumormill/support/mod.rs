@@ -12,6 +12,7 @@ pub(crate) mod locked_file;
 pub(crate) mod file_limit;
 pub(crate) mod process;
 pub(crate) mod runner;
+pub(crate) mod terminal;
 pub(crate) mod threads;
 #[cfg(target_os = "linux")]
 pub(crate) mod init;
