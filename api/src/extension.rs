@@ -98,4 +98,8 @@ pub struct ProblemExtension {
     /// The state of the node's first sync, if the problem type is `not-ready`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync: Option<Box<crate::SyncView>>,
+    /// Why a credential was rejected, if the problem type is `no-token`: `token-unknown`, `token-not-yet-valid`,
+    /// `token-expired`, `token-revoked`, `code-invalid` or `code-unredeemed`. Absent if the request had no credential.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Box<str>>,
 }

@@ -12,7 +12,7 @@ use super::upgrade::Upgrade;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::runtime::clock;
 use crate::trust::tls::{Binding, FIRST_BYTE};
-use crate::trust::{KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
+use crate::trust::{Claims, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
 use rumormill_api::{Protection, Role};
@@ -165,17 +165,24 @@ impl Authenticator {
             return Ok(Permissions::NOTHING);
         };
         let now = SystemTime::now();
-        let fresh = if shown.starts_with(CODE_PREFIX) && request.uri.path() == OBSERVE_PATH {
+        let fresh = if shown.starts_with(CODE_PREFIX) {
+            if request.uri.path() != OBSERVE_PATH {
+                let is_valid = self.codes.is_valid(shown, clock::since_boot());
+                return Err(if is_valid { Refusal::UnredeemedCode } else { Refusal::Code });
+            }
             let role = self.codes.take(shown, clock::since_boot()).ok_or(Refusal::Code)?;
-            Some(proofs.token(role, PAGE_LIFETIME, now))
+            Some(proofs.token(&Claims::new(role), PAGE_LIFETIME, now))
         } else {
             None
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| shown.to_owned());
-        let (role, credential) = proofs.role(&token, node, now).map_err(Refusal::Token)?;
+        let (Claims { role, name, scope }, credential) =
+            proofs.verify(&token, node, now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
+            name,
+            scope,
             credential: Some(credential),
             has_key: false,
             token: Some(token),
@@ -191,7 +198,7 @@ fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusa
     // A node that proxies a request sends the original client's role and is limited to that role.
     let role = request.headers.get(ROLE).and_then(|role| role.to_str().ok()?.parse().ok());
     let permissions =
-        Permissions { role, credential: Some(credential), has_key: true, token: None, is_new: false };
+        Permissions { role, credential: Some(credential), has_key: true, ..Permissions::NOTHING };
     Some(Ok(Caller { client_kind: ClientKind::Own, permissions, proof: Some(proof) }))
 }
 

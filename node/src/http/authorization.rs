@@ -7,11 +7,12 @@
 use super::problem::{Failure, problem};
 use crate::net::address::GOSSIP_PATH;
 use crate::net::address::OBSERVE_PATH;
-use crate::trust::Credential;
+use crate::trust::{Credential, Scope};
 use axum::http::{Method, StatusCode};
 use rumormill_api::Role;
 use rumormill_api::exact::Command;
 use std::fmt;
+use std::sync::Arc;
 
 /// The permission that a request requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,6 +71,10 @@ pub(super) fn needed_by(command: &Command) -> Role {
 pub(crate) struct Permissions {
     /// `None` for an unauthenticated client.
     pub(super) role: Option<Role>,
+    /// The name of the client's token.
+    pub(super) name: Option<Arc<str>>,
+    /// The keys that the client may access.
+    pub(super) scope: Scope,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
     pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
@@ -89,12 +94,31 @@ impl fmt::Debug for Permissions {
 
 impl Permissions {
     /// Full access, for a cluster without a key.
-    pub(super) const ALL: Self =
-        Self { role: Some(Role::Admin), credential: None, has_key: true, token: None, is_new: false };
+    pub(super) const ALL: Self = Self {
+        role: Some(Role::Admin),
+        name: None,
+        scope: Scope::ALL,
+        credential: None,
+        has_key: true,
+        token: None,
+        is_new: false,
+    };
 
     /// The permissions of an unauthenticated client.
-    pub(super) const NOTHING: Self =
-        Self { role: None, credential: None, has_key: false, token: None, is_new: false };
+    pub(super) const NOTHING: Self = Self {
+        role: None,
+        name: None,
+        scope: Scope::ALL,
+        credential: None,
+        has_key: false,
+        token: None,
+        is_new: false,
+    };
+
+    /// Returns the name of the client's token, or `None` if the client has no named token.
+    pub(crate) fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
 
     /// Checks that the client has the required permission.
     pub(super) fn check(&self, need: Need) -> Result<(), Failure> {
@@ -114,6 +138,11 @@ impl Permissions {
                  `Authorization: Bearer`";
             return Err(problem(StatusCode::UNAUTHORIZED, "no-token", "Authentication required", detail));
         };
+        if self.scope.is_limited() {
+            let detail =
+                format!("this request is not available to a token that is limited to {}", self.scope);
+            return Err(problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail));
+        }
         if role >= needed {
             return Ok(());
         }

@@ -47,6 +47,12 @@ impl Codes {
         code
     }
 
+    /// Returns `true` if a code can be redeemed.
+    pub(super) fn is_valid(&self, code: &str, now: Duration) -> bool {
+        let codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        codes.iter().any(|(known, _, ends)| known == code && *ends > now)
+    }
+
     /// Redeems a code. Returns `None` if it is unknown, already used or expired.
     pub(super) fn take(&self, code: &str, now: Duration) -> Option<Role> {
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);

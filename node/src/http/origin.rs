@@ -202,6 +202,8 @@ pub(crate) enum Refusal {
     Token(BadToken),
     /// The login code is unknown, expired or already used.
     Code,
+    /// The login code is valid, but only `/observe` redeems it.
+    UnredeemedCode,
     /// A proxy forwarded the request, and the node has no key to authenticate it with.
     Forwarded,
     /// The cluster has a key, so remote clients must use TLS.
@@ -329,6 +331,9 @@ impl fmt::Display for Refusal {
             Self::Code => f.write_str(
                 "this login link has expired or was already used; run `rumormill dashboard` to get a new one",
             ),
+            Self::UnredeemedCode => f.write_str(
+                "a login code is not a token; open its link in a browser, or create a token with `rumormill token`",
+            ),
             Self::Keyless => {
                 f.write_str("this node was started without a key; restart it so that it loads the key file")
             }
@@ -349,7 +354,20 @@ impl fmt::Display for Refusal {
 impl Refusal {
     /// Returns `true` if the request was rejected for its credentials rather than its origin.
     pub(super) fn is_of_credential(&self) -> bool {
-        matches!(self, Self::Key | Self::Token(_) | Self::Code | Self::Plain)
+        matches!(self, Self::Key | Self::Token(_) | Self::Code | Self::UnredeemedCode | Self::Plain)
+    }
+
+    /// Returns the `reason` field of the response, which distinguishes the problems of the type `no-token`.
+    fn reason(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Token(BadToken::Unknown) => "token-unknown",
+            Self::Token(BadToken::Early) => "token-not-yet-valid",
+            Self::Token(BadToken::Late) => "token-expired",
+            Self::Token(BadToken::Revoked) => "token-revoked",
+            Self::Code => "code-invalid",
+            Self::UnredeemedCode => "code-unredeemed",
+            _ => return None,
+        })
     }
 }
 
@@ -358,7 +376,7 @@ impl From<Refusal> for Failure {
         let (status, kind, title) = match refusal {
             Refusal::Host => (StatusCode::BAD_REQUEST, "bad-host", "Invalid Host header"),
             Refusal::Name(_) => (StatusCode::FORBIDDEN, "unknown-host", "Unknown host name"),
-            Refusal::Token(_) | Refusal::Code => {
+            Refusal::Token(_) | Refusal::Code | Refusal::UnredeemedCode => {
                 (StatusCode::UNAUTHORIZED, "no-token", "Authentication required")
             }
             Refusal::Keyless => (StatusCode::UNAUTHORIZED, "keyless", "Node has no cluster key"),
@@ -367,7 +385,7 @@ impl From<Refusal> for Failure {
             }
             _ => (StatusCode::FORBIDDEN, "cross-origin", "Cross-origin request rejected"),
         };
-        problem(status, kind, title, refusal.to_string())
+        problem(status, kind, title, refusal.to_string()).with_reason(refusal.reason())
     }
 }
 

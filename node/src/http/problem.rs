@@ -32,6 +32,12 @@ impl Failure {
     pub(crate) fn detail(self) -> String {
         self.0.detail
     }
+
+    /// Sets the stable identifier that distinguishes problems of the same type.
+    pub(super) fn with_reason(mut self, reason: Option<&'static str>) -> Self {
+        self.1.reason = reason.map(Into::into);
+        self
+    }
 }
 
 /// Creates an error response. `kind` is the stable kebab-case identifier that clients match on.

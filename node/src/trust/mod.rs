@@ -13,18 +13,21 @@
 
 pub(crate) mod badge;
 mod certificate;
+mod claims;
 mod dial;
 pub mod file;
 mod key;
 mod proof;
 pub(crate) mod random;
 mod revoked;
+mod scope;
 mod token;
 mod token_id;
 pub(crate) mod tls;
 
 pub(crate) use certificate::Certificate;
 pub use certificate::{CertificateError, CertificateFiles, RENEW_BEFORE};
+pub use claims::{Claims, InvalidTokenName};
 pub(crate) use dial::{NoKey, Stream, begin, is_plaintext_peer, is_uncertified};
 pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
@@ -32,6 +35,8 @@ pub use proof::ExchangeError;
 pub(crate) use proof::{Credential, KEY, Proofs, ROLE, ended};
 pub use revoked::REVOKED_PREFIX;
 pub(crate) use revoked::{recall_revoked, token_under};
+pub use scope::InvalidScope;
+pub(crate) use scope::Scope;
 pub(crate) use token::BadToken;
 pub use token::TOKEN_LIFETIME_MAX;
 pub use token_id::{InvalidTokenId, TOKEN_PREFIX, TokenId};

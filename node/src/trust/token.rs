@@ -3,7 +3,15 @@
 //! A token states a role and a validity period, and is signed with the cluster key. Any node can therefore
 //! verify it without storing it. This module defines the format. `proof` manages the keys, and the HTTP layer
 //! defines what each role may do.
+//!
+//! ```text
+//! rmt1.KEY.ROLE.FROM.UNTIL.ID[.NAME.PREFIXES][.NODE].SIGNATURE
+//! ```
+//!
+//! Releases before 0.2.0 allow at most one field between the ID and the signature. They therefore reject a token
+//! that has a name or a scope, but can still revoke it.
 
+use super::claims::Claims;
 use super::key::Keys;
 use super::proof::{Credential, Proofs};
 use super::random;
@@ -20,9 +28,9 @@ pub const TOKEN_LIFETIME_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 /// Tolerated clock skew in seconds. A token that starts further in the future is rejected.
 const CLOCKS_APART_S: u64 = 60;
 
-/// Maximum length of a token in bytes. A token has about 120 bytes, and up to 87 more if it is restricted to
-/// one node.
-const TEXT_BYTES_MAX: usize = 256;
+/// Maximum length of a token in bytes. A plain token has about 120 bytes. The limit fits the longest name, scope
+/// and node name.
+const TEXT_BYTES_MAX: usize = 2_048;
 
 /// The reason that a token was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -51,65 +59,92 @@ fn name_of(node: &NodeId) -> String {
     BASE64URL_NOPAD.encode(node.as_str().as_bytes())
 }
 
+/// The fields of a token, without its signature.
+struct Fields<'a> {
+    claims: Claims,
+    from: u64,
+    until: u64,
+    id: &'a str,
+    /// The encoded name of the only node that accepts the token.
+    node: Option<&'a str>,
+}
+
+impl<'a> Fields<'a> {
+    fn parse(token: &'a str) -> Option<Self> {
+        let fields: Vec<&str> = token.split('.').collect();
+        let [_, _, role, from, until, id, ref optional @ .., _] = fields[..] else { return None };
+        let (name, prefixes, node) = match *optional {
+            [] => ("", "", None),
+            [node] => ("", "", Some(node)),
+            [name, prefixes] => (name, prefixes, None),
+            [name, prefixes, node] => (name, prefixes, Some(node)),
+            _ => return None,
+        };
+        let claims = Claims::decode(role, name, prefixes)?;
+        Some(Self { claims, from: from.parse().ok()?, until: until.parse().ok()?, id, node })
+    }
+
+    /// Returns the text that the cluster key with the ID `key` signs.
+    fn encode(&self, key: &str) -> String {
+        let Self { claims, from, until, id, node } = self;
+        let node = node.map(|node| format!(".{node}")).unwrap_or_default();
+        format!("{TOKEN_PREFIX}.{key}.{}.{from}.{until}.{id}{}{node}", claims.role, claims.encode())
+    }
+}
+
 impl Keys {
     /// Creates an access token that is valid from now for `lifetime`, capped at [`TOKEN_LIFETIME_MAX`].
     ///
     /// The token is signed with the last key, so distribute that key to all nodes first.
     pub fn token(&self, cluster: &str, role: Role, lifetime: Duration) -> String {
-        Proofs::new(self, cluster).token(role, lifetime, SystemTime::now())
+        self.token_with(cluster, &Claims::new(role), lifetime)
+    }
+
+    /// Like [`Keys::token`], but the token can also have a name and a scope.
+    pub fn token_with(&self, cluster: &str, claims: &Claims, lifetime: Duration) -> String {
+        Proofs::new(self, cluster).token(claims, lifetime, SystemTime::now())
     }
 }
 
 impl Proofs {
     /// Creates a token that is valid from `now`, signed with the newest key.
-    pub(crate) fn token(&self, role: Role, lifetime: Duration, now: SystemTime) -> String {
-        let id = random::bytes::<8>();
+    pub(crate) fn token(&self, claims: &Claims, lifetime: Duration, now: SystemTime) -> String {
+        let id = BASE64URL_NOPAD.encode(&random::bytes::<8>());
         let from = seconds(now);
         let until = from + lifetime.min(TOKEN_LIFETIME_MAX).as_secs();
-        self.signed(|key| {
-            format!("{TOKEN_PREFIX}.{key}.{role}.{from}.{until}.{}", BASE64URL_NOPAD.encode(&id))
-        })
+        self.signed(|key| Fields { claims: claims.clone(), from, until, id: &id, node: None }.encode(key))
     }
 
     /// Derives a token that only `node` accepts, so it is useless to any other process that listens at that
-    /// node's address. It is signed with the same key as `token` and becomes invalid when that key is
-    /// removed.
+    /// node's address. It has the same claims as `token`, is signed with the same key, and becomes invalid when that
+    /// key is removed.
     ///
     /// Returns `None` if `token` is already restricted to a node, or if its key is no longer active.
     pub(crate) fn token_for(&self, token: &str, node: &NodeId) -> Option<String> {
-        let fields: Vec<&str> = token.split('.').collect();
-        let [_, _, role, from, until, id, _] = fields[..] else { return None };
+        let fields = Fields::parse(token).filter(|fields| fields.node.is_none())?;
         let node = name_of(node);
-        let text = |key: &str| format!("{TOKEN_PREFIX}.{key}.{role}.{from}.{until}.{id}.{node}");
-        self.signed_with(self.signer(token)?, text)
+        self.signed_with(self.signer(token)?, |key| Fields { node: Some(&node), ..fields }.encode(key))
     }
 
-    /// Verifies a token at `node`. Returns its role and the bond that limits its lifetime.
-    pub(crate) fn role(
+    /// Verifies a token at `node`. Returns its claims and the credential that limits its lifetime.
+    pub(crate) fn verify(
         self: &Arc<Self>,
         token: &str,
         node: &NodeId,
         now: SystemTime,
-    ) -> Result<(Role, Credential), BadToken> {
+    ) -> Result<(Claims, Credential), BadToken> {
         let known = token.len() <= TEXT_BYTES_MAX && token.starts_with(TOKEN_PREFIX);
         let key = known.then(|| self.signer(token)).flatten().ok_or(BadToken::Unknown)?;
         // The signature is valid, so a holder of the cluster key wrote every field.
-        let fields: Vec<&str> = token.split('.').collect();
-        let [_, _, role, from, until, id, only @ .., _] = &fields[..] else { return Err(BadToken::Unknown) };
-        if !only.is_empty() && *only != [name_of(node)] {
-            return Err(BadToken::Unknown);
-        }
-        let (Ok(role), Ok(from), Ok(until)) = (role.parse(), from.parse::<u64>(), until.parse::<u64>())
-        else {
-            return Err(BadToken::Unknown);
-        };
-        let (now, id) = (seconds(now), TokenId((*id).to_owned()));
+        let Fields { claims, from, until, id, node: only } = Fields::parse(token).ok_or(BadToken::Unknown)?;
+        let (now, id) = (seconds(now), TokenId(id.to_owned()));
         match () {
+            () if only.is_some_and(|only| only != name_of(node)) => Err(BadToken::Unknown),
             () if from > now + CLOCKS_APART_S => Err(BadToken::Early),
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
             () if self.is_revoked(&id) => Err(BadToken::Revoked),
-            () => Ok((role, self.credential(key, Some((id, Duration::from_secs(until - now)))))),
+            () => Ok((claims, self.credential(key, Some((id, Duration::from_secs(until - now)))))),
         }
     }
 }
@@ -133,8 +168,8 @@ mod tests {
     fn token_is_valid_for_its_role_period_and_cluster() {
         let (key, now) = (Key::random(), SystemTime::now());
         let ours = proofs(&key, "ours");
-        let token = ours.token(Role::Write, HOUR, now);
-        let verify = |by: &Arc<Proofs>, at| by.role(&token, &node("a"), at).map(|(role, _)| role);
+        let token = ours.token(&Claims::new(Role::Write), HOUR, now);
+        let verify = |by: &Arc<Proofs>, at| by.verify(&token, &node("a"), at).map(|(claims, _)| claims.role);
         assert_eq!(verify(&ours, now), Ok(Role::Write));
         assert_eq!(verify(&proofs(&key, "ours"), now + HOUR / 2), Ok(Role::Write), "any node accepts it");
         assert_eq!(verify(&ours, now + HOUR), Err(BadToken::Late));
@@ -148,31 +183,36 @@ mod tests {
 
     #[test]
     fn modified_token_is_rejected() {
+        assert_tamper_proof(&Claims::new(Role::Read));
+        assert_tamper_proof(&Claims::new(Role::Read).named("bot").unwrap().scoped(["app/"]).unwrap());
+    }
+
+    fn assert_tamper_proof(claims: &Claims) {
         let (key, now) = (Key::random(), SystemTime::now());
         let ours = proofs(&key, "ours");
-        let token = ours.token(Role::Read, HOUR, now);
+        let token = ours.token(claims, HOUR, now);
         for at in 0..token.len() {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).expect("ASCII");
-            assert!(ours.role(&changed, &node("a"), now).is_err(), "{changed}");
-            assert!(ours.role(&token[..at], &node("a"), now).is_err(), "{}", &token[..at]);
+            assert!(ours.verify(&changed, &node("a"), now).is_err(), "{changed}");
+            assert!(ours.verify(&token[..at], &node("a"), now).is_err(), "{}", &token[..at]);
         }
         for longer in
             [format!("{token}A"), format!("{token}."), format!("{token}AAAA"), token.replace('.', "..")]
         {
-            assert!(ours.role(&longer, &node("a"), now).is_err(), "{longer}");
+            assert!(ours.verify(&longer, &node("a"), now).is_err(), "{longer}");
         }
-        assert!(ours.role(&token.replace(".read.", ".admin."), &node("a"), now).is_err());
+        assert!(ours.verify(&token.replace(".read.", ".admin."), &node("a"), now).is_err());
     }
 
     #[test]
     fn derived_token_is_valid_at_one_node_and_ends_with_its_parent() {
         let (now, [a, b]) = (SystemTime::now(), ["a", "b"].map(node));
         let ours = proofs(&Key::random(), "ours");
-        let token = ours.token(Role::Read, HOUR, now);
+        let token = ours.token(&Claims::new(Role::Read), HOUR, now);
         let only_b = ours.token_for(&token, &b).expect("it is a token");
-        let verify = |token: &str, at, now| ours.role(token, at, now).map(|(role, _)| role);
+        let verify = |token: &str, at, now| ours.verify(token, at, now).map(|(claims, _)| claims.role);
         assert_eq!(
             [verify(&only_b, &b, now), verify(&only_b, &a, now)],
             [Ok(Role::Read), Err(BadToken::Unknown)]
@@ -182,27 +222,73 @@ mod tests {
         ours.revoke(token.parse().expect("its id"));
         assert_eq!(verify(&only_b, &b, now), Err(BadToken::Revoked));
         let longest = node(&"n".repeat(64));
-        let token = ours.token_for(&ours.token(Role::Metrics, HOUR, now), &longest).expect("it is a token");
-        assert!(ours.role(&token, &longest, now).is_ok(), "{}", token.len());
+        let token = ours
+            .token_for(&ours.token(&Claims::new(Role::Metrics), HOUR, now), &longest)
+            .expect("it is a token");
+        assert!(ours.verify(&token, &longest, now).is_ok(), "{}", token.len());
     }
 
     #[test]
     fn derived_token_is_rejected_after_its_signing_key_is_removed() {
         let (now, b, old, new) = (SystemTime::now(), node("b"), Key::random(), Key::random());
         let ours = proofs(&old, "ours");
-        let token = ours.token(Role::Admin, HOUR, now);
+        let token = ours.token(&Claims::new(Role::Admin), HOUR, now);
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
         ours.exchange(&both.parse().expect("keys"));
         let only_b = ours.token_for(&token, &b).expect("its key is active");
-        assert!(ours.role(&only_b, &b, now).is_ok());
+        assert!(ours.verify(&only_b, &b, now).is_ok());
         ours.exchange(&Keys::from(new));
-        assert!(ours.role(&only_b, &b, now).is_err() && ours.token_for(&token, &b).is_none());
+        assert!(ours.verify(&only_b, &b, now).is_err() && ours.token_for(&token, &b).is_none());
+    }
+
+    #[test]
+    fn name_and_scope_survive_signing_and_derivation() {
+        let (now, longest) = (SystemTime::now(), node(&"n".repeat(64)));
+        let (ours, write) = (proofs(&Key::random(), "ours"), || Claims::new(Role::Write));
+        let largest = write().named(&"n".repeat(64)).unwrap().scoped((0..16).map(|n| format!("{n:064}")));
+        for claims in
+            [write().named("a.b@c").unwrap(), write().scoped(["é.~/", "b"]).unwrap(), largest.unwrap()]
+        {
+            let token = ours.token(&claims, HOUR, now);
+            let derived = ours.token_for(&token, &longest).expect("it is a token");
+            let verify = |token: &str, at: &NodeId| ours.verify(token, at, now).map(|(claims, _)| claims);
+            assert_eq!(verify(&token, &node("a")).as_ref(), Ok(&claims));
+            assert_eq!(verify(&derived, &longest).as_ref(), Ok(&claims));
+            assert_eq!(verify(&derived, &node("a")), Err(BadToken::Unknown));
+            assert_eq!(ours.token_for(&derived, &node("a")), None);
+            assert!(derived.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)));
+            // Released nodes accept only 7 or 8 fields.
+            assert_eq!([&token, &derived].map(|token| token.split('.').count()), [9, 10]);
+            ours.revoke(token.parse().expect("its id"));
+            assert_eq!(verify(&derived, &longest), Err(BadToken::Revoked));
+        }
+        assert_eq!(
+            ours.token(&write(), HOUR, now).split('.').count(),
+            7,
+            "a plain token has the released format"
+        );
+    }
+
+    #[test]
+    fn signed_token_with_invalid_claims_is_rejected() {
+        let (now, ours) = (SystemTime::now(), proofs(&Key::random(), "ours"));
+        let is_valid = |role: &str, rest: &str| {
+            let (from, until) = (seconds(now), seconds(now + HOUR));
+            let token = ours.signed(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
+            ours.verify(&token, &node("a"), now).is_ok()
+        };
+        // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
+        assert!(is_valid("write", "YQ.YQ"));
+        assert!(!is_valid("admin", "YQ.YQ") && !is_valid("metrics", "YQ.YQ"));
+        for rest in ["YQ.YQ~", "YQ.~", "YQ.cg", "YQ.!", "Cg.YQ", "YQ.YQ.YQ.YQ"] {
+            assert!(!is_valid("write", rest), "{rest}");
+        }
     }
 
     #[test]
     fn token_id_parses_from_id_or_token() {
         let ours = proofs(&Key::random(), "ours");
-        let token = ours.token(Role::Read, HOUR, SystemTime::now());
+        let token = ours.token(&Claims::new(Role::Read), HOUR, SystemTime::now());
         let id: TokenId = token.parse().expect("a token has one");
         assert_eq!(id.to_string().parse(), Ok(id));
         for text in ["", "rmt1", "rmt1.a.b", "short", "AAAAAAAAAAAA", "AAAAAAAAAA!"] {

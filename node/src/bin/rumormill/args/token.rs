@@ -14,14 +14,25 @@ Roles (each includes the permissions of those above it):
   write    write keys, publish services, join as a browser client
   admin    change the configuration, join and leave, forget members, revoke tokens
 
+A token with --prefix can read members and services, but cannot publish services, read /metrics or join as a browser client.
+Nodes older than 0.2.0 reject a token with --name or --prefix.
+
 Examples:
   rumormill token --role read --for 30d
+  rumormill token --role write --name deploy-bot --prefix app/
   curl -H \"Authorization: Bearer $(rumormill token --role read)\" http://127.0.0.1:7700/api/v1/keys
   rumormill revoke TOKEN")]
 pub(crate) struct TokenArgs {
     /// The token's role: metrics, read, write or admin
     #[arg(long, default_value_t = Role::Read)]
     pub(crate) role: Role,
+    /// Name that the history records for the token's writes, such as deploy-bot
+    #[arg(long)]
+    pub(crate) name: Option<String>,
+    /// Limit the token to keys with this prefix; can be repeated. `app` also matches `apple`, so end the prefix with
+    /// a separator. The role must be read or write
+    #[arg(long)]
+    pub(crate) prefix: Vec<String>,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
     pub(crate) lifetime: std::time::Duration,

@@ -3,14 +3,23 @@
 //! Tokens are signed locally, without contacting a node.
 
 use crate::args::TokenArgs;
+use crate::support::exit::Exit;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::Context;
+use rumormill_node::trust::Claims;
 
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
+    let mut claims = Claims::new(args.role);
+    if let Some(name) = &args.name {
+        claims = claims.named(name).map_err(|why| Exit::usage(format!("--name: {why}")))?;
+    }
+    if !args.prefix.is_empty() {
+        claims = claims.scoped(args.prefix).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
+    }
     let found = key_file::find(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(
         "failed to sign the token: no cluster key found; pass --key-file or run `rumormill keygen`",
     )?;
-    print(&format!("{}\n", keys.token(&args.cluster, args.role, args.lifetime)))
+    print(&format!("{}\n", keys.token_with(&args.cluster, &claims, args.lifetime)))
 }
