@@ -42,10 +42,7 @@ impl Form<'_> {
         };
         let tokens = (limiter != LimiterKind::Unlimited).then(|| self.row(&[Field::Tokens, Field::Refill]));
         Html::from_iter([
-            fieldset(
-                "Gossip",
-                [mode.unwrap_or_default(), self.row(&[Field::Fanout, Field::Arity, Field::Interval])],
-            ),
+            fieldset("Gossip", [mode.unwrap_or_default(), self.row(gossip_fields(self.setup))]),
             fieldset("Rate limit", [kind, tokens.unwrap_or_default()]),
         ])
     }
@@ -62,6 +59,16 @@ impl Form<'_> {
 
     fn id(&self, name: &str) -> String {
         [self.prefix, name].concat()
+    }
+}
+
+/// Returns the gossip fields to show. Arity applies only to the tree strategy, but an invalid value stays
+/// visible so that the user can correct it.
+fn gossip_fields(setup: &Setup) -> &'static [Field] {
+    if setup.strategy == Strategy::Tree || setup.value(Field::Arity).is_err() {
+        &[Field::Fanout, Field::Arity, Field::Interval]
+    } else {
+        &[Field::Fanout, Field::Interval]
     }
 }
 
@@ -97,10 +104,25 @@ pub fn explained(strategy: Strategy) -> &'static str {
             "Broadcast along a fixed tree. There is no anti-entropy, so a lost write may arrive late or never."
         }
         Strategy::Hybrid => {
-            "Broadcast to a few peers, which forward to the rest. Anti-entropy repairs any loss."
+            "Broadcast to several peers, some of which forward to the rest. Anti-entropy repairs any loss."
         }
         Strategy::Plumtree => {
             "Floods the first write, then prunes links that deliver duplicates until a tree remains."
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arity_is_shown_only_for_tree_or_while_invalid() {
+        let shows = |strategy, arity: &str| {
+            let setup = Setup { strategy, ..Setup::default() }.with(Field::Arity, arity);
+            gossip_fields(&setup).contains(&Field::Arity)
+        };
+        assert!(shows(Strategy::Tree, "2") && shows(Strategy::Hybrid, "many"));
+        assert!(![Strategy::Hybrid, Strategy::Random, Strategy::Plumtree].iter().any(|it| shows(*it, "2")));
     }
 }
