@@ -26,7 +26,7 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
         Operation::Write { node: 0, .. } if done.len() == 1 && !is_complete => {
             let then = match view.strategy() {
                 Some(Strategy::Random) => "Each node periodically synchronises with a random peer.",
-                _ => "It sends the write to a few peers, which forward it to the rest.",
+                _ => "It sends the write to several peers, and some of them forward it to the rest.",
             };
             format!("{} has a new write. {then}", view.display_name(0))
         }

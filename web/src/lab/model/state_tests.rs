@@ -121,7 +121,7 @@ fn guide_advances_with_each_action() {
     assert_eq!(text_of(None, 100_000), "", "nothing has happened");
     assert_eq!(
         text_of(None, 520_000),
-        "n00 has a new write. It sends the write to a few peers, which forward it to the rest."
+        "n00 has a new write. It sends the write to several peers, and some of them forward it to the rest."
     );
     assert_eq!(text_of(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
     assert!(text_of(Some(QuickAction::Crash), 2_000_000).contains("is down. Now write"));
