@@ -131,8 +131,7 @@ impl Component for App {
             Theme::Dark => (IconName::Moon, "Theme: dark", "Switch to the system theme"),
         };
         let to_section = Callback::from(|_: MouseEvent| page::focus("place"));
-        let (replay, compare) =
-            (self.last(Section::Replay).to_string(), self.last(Section::Compare).to_string());
+        let replay = self.last(Section::Replay).to_string();
         html! {
             <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
                 <a class="button skip" href="#place" onclick={Callback::from(skip)}>{ "Skip to content" }</a>
@@ -145,7 +144,6 @@ impl Component for App {
                     <Menu key={self.route.to_string()} label="More" id="more">
                         <a class="way" href={story::address()} onclick={&to_section} data-testid="to-story">{ "How gossip works" }</a>
                         <a class="way" href={replay} onclick={&to_section} data-testid="to-replay">{ "Open a recording" }</a>
-                        <a class="way" href={compare} onclick={&to_section} data-testid="to-compare-all">{ "Compare strategies" }</a>
                         <Button label={theme} {icon} kind={ButtonKind::Quiet} testid="theme-toggle" title={next}
                             onclick={ctx.link().callback(|()| Msg::NextTheme)} />
                     </Menu>

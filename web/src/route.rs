@@ -21,7 +21,7 @@ impl Section {
     /// Returns `true` if this dashboard section always has a tab in the top bar. The other sections are
     /// reached through links.
     pub fn is_main(self) -> bool {
-        matches!(self, Self::Live | Self::Lab)
+        matches!(self, Self::Live | Self::Lab | Self::Compare)
     }
 
     /// Returns the name that identifies this dashboard section in URLs.

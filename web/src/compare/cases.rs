@@ -2,6 +2,8 @@
 //! fault cases: no fault, message loss, crashes and a network partition. This module also encodes the cluster
 //! settings in the URL.
 
+use crate::draw::broadcast_tree::BroadcastTree;
+use crate::format::{counted, span};
 use crate::lab::wire::protocol::Operation;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::runs::Plan;
@@ -126,6 +128,28 @@ pub fn plans(setup: &Setup) -> Result<Vec<Plan>, Errors> {
     STRATEGIES.into_iter().flat_map(|strategy| Case::ALL.map(|case| case.plan(setup, strategy))).collect()
 }
 
+/// Describes the settings that determine the speed of `strategy` in the cluster `setup`. Returns `None` if the
+/// setup is invalid or the strategy has no such setting.
+pub fn parameters(setup: &Setup, strategy: Strategy) -> Option<String> {
+    let scenario = Case::Baseline.setup(setup, strategy).scenario().ok()?;
+    let tuning = scenario.tuning;
+    let peers = |count| counted(count, "peer", "peers");
+    match strategy {
+        Strategy::Random => {
+            Some(format!("{} every {}.", peers(tuning.fanout as usize), span(tuning.interval_us.as_micros())))
+        }
+        Strategy::Tree => Some(format!("{} per node.", counted(tuning.arity as usize, "child", "children"))),
+        Strategy::Hybrid => {
+            let edges = BroadcastTree::of(&tuning, false)?.edges(scenario.nodes);
+            Some(format!(
+                "The writer sends to {}.",
+                peers(edges.iter().filter(|(from, _)| *from == 0).count())
+            ))
+        }
+        Strategy::Plumtree => None,
+    }
+}
+
 /// Encodes `setup` as a URL query, omitting node names.
 pub fn write(setup: &Setup) -> String {
     pack(&Setup { names: Vec::new(), ..setup.clone() }, SETUP_BYTES_MAX)
@@ -188,6 +212,16 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn parameters_show_that_trees_differ_in_width() {
+        let [hybrid, tree, random, _] =
+            STRATEGIES.map(|it| parameters(&Setup::default(), it).unwrap_or_default());
+        assert_eq!(
+            [hybrid, tree, random],
+            ["The writer sends to 13 peers.", "2 children per node.", "1 peer every 1.0 s."]
+        );
     }
 
     #[test]

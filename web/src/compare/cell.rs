@@ -1,8 +1,9 @@
 //! Renders the chart and the numbers in one cell of the strategy comparison table.
 
 use super::summary::Cell;
-use crate::draw::chart::{Plot, path, svg};
+use crate::draw::line_chart::{ChartData, LineChart, Series, percent};
 use crate::format::{nodes, span};
+use std::rc::Rc;
 use yew::prelude::*;
 
 /// Returns the time at which the x axis ends in the charts of `cells`, so that all of these charts use the
@@ -14,12 +15,24 @@ pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Optio
 }
 
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
-    let plot = Plot::in_svg(end_us.unwrap_or(1));
-    let [band, median] = cell.band.paths(&plot);
-    // Draw a vertical line at the time when the slowest simulation run finished. The curves alone would hide
-    // a single late node, because one node barely changes the fraction of nodes that have the write.
-    let worst = cell.band.worst_run.1.map(|us| path(&<[_; 2]>::from(plot.span(us, us)))).unwrap_or_default();
-    html! { <i>{ svg(&[("compare-band", &band), ("compare-end", &worst), ("compare-line", &median)], None) }</i> }
+    let end_us = end_us.unwrap_or(1);
+    // Extend the curves to the end of the axis that this chart shares with others.
+    let [low, median, high] = cell.band.percentiles().map(|mut points| {
+        points.extend(points.last().filter(|(us, _)| *us < end_us).map(|(_, part)| (end_us, *part)));
+        points
+    });
+    let data = ChartData {
+        series: vec![Series { label: "Median", class: "chart-line", points: median }],
+        band: Some([low, high]),
+        // Mark the time at which the slowest simulation run finished. The curves alone would hide a single
+        // late node, because one node barely changes the fraction of nodes that have the write.
+        marker_us: cell.band.worst_run.1,
+        end_us,
+        intervals: 4,
+        top: Some(1.0),
+        ..ChartData::default()
+    };
+    html! { <LineChart data={Rc::new(data)} format={Callback::from(percent)} /> }
 }
 
 pub(super) fn took(cell: &Cell) -> String {

@@ -1,11 +1,11 @@
 //! The Compare section's component: a strategy recommendation, the cluster settings and a table of results.
 //! Clicking a table cell plays one of its simulation runs in the Lab.
 
-use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, plans, read, write};
+use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, parameters, plans, read, write};
 use super::cell::{curve, end_us, took, worst};
 use super::summary::{Cell, Cells, cells, recommendation};
 use crate::browser::page;
-use crate::format::{bytes, span};
+use crate::format::bytes;
 use crate::lab::model::handoff::Handoff;
 use crate::lab::wire::setup::{Errors, Field, Setup, Variation};
 use crate::runs::{WorkerEvent, Workers};
@@ -132,7 +132,7 @@ impl Component for Compare {
         html! {
             <div class="compare" data-testid="compare" data-done={done.to_string()} data-all={all.to_string()}>
                 <header class="compare-head">
-                    <h2>{ "Strategy comparison" }</h2>
+                    <h2>{ "Four gossip strategies on the same simulated cluster, with and without faults" }</h2>
                     <p class="compare-answer" data-testid="compare-answer">
                         { recommendation.map_or_else(|| "Running simulations…".to_owned(), |recommendation| [so_far, &recommendation].concat()) }
                     </p>
@@ -140,10 +140,11 @@ impl Component for Compare {
                         { field(Field::Nodes) }
                         { field(Field::Latency) }
                         <p class="field-hint" data-testid="compare-progress">
-                            { format!("Time until one write reaches all nodes, in one zone with {varies} \
-                                latency. The dashed line marks the worst run. Medians of {SEEDS} runs") }
+                            { format!("Each chart shows the share of nodes that have a write over time, in one zone with \
+                                {varies} latency. Below it are the time and the traffic until all nodes have the \
+                                write. The dashed line marks the end of the worst run. Medians of {SEEDS} runs") }
                             if done < all { { format!(", {done} of {all} done") } }
-                            { "." }
+                            { ". Select a result to play it in the Lab." }
                         </p>
                     </div>
                 </header>
@@ -201,10 +202,10 @@ impl Compare {
                 <tr key={strategy.as_str()}>
                     <th scope="row">
                         { title(strategy.as_str()) }
-                        <p class="field-hint">{ explained(strategy) }</p>
+                        <p class="field-hint">{ explained(strategy) }{ " " }<b>{ parameters(&self.setup, strategy) }</b></p>
                     </th>
                     { for cells.iter().zip(Case::ALL).enumerate().map(|(column, (cell, case))| html! {
-                        <td key={case.as_str()}>
+                        <td key={case.as_str()} data-title={case.title(&self.setup)}>
                             if let Some(cell) = cell {
                                 { shown(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
                             }
@@ -219,11 +220,8 @@ impl Compare {
                 <thead>
                     <tr>
                         <td></td>
-                        { for Case::ALL.iter().enumerate().map(|(column, case)| html! {
-                            <th scope="col" key={case.as_str()}>
-                                { case.title(&self.setup) }
-                                <span class="compare-span">{ self.end_us(column).map(|us| format!("x-axis: 0 to {}", span(us))) }</span>
-                            </th>
+                        { for Case::ALL.iter().map(|case| html! {
+                            <th scope="col" key={case.as_str()}>{ case.title(&self.setup) }</th>
                         }) }
                     </tr>
                 </thead>
@@ -251,7 +249,7 @@ fn shown(
     let onclick = ctx.link().callback(move |_: MouseEvent| Msg::Play(strategy, case, seed));
     let heading = format!("{}, {}: ", title(strategy.as_str()), case.title(setup));
     html! {
-        <button type="button" class="compare-cell" title="Open in the Lab" {onclick}
+        <button type="button" class="compare-cell" {onclick}
             data-testid={format!("compare-{}-{}", strategy.as_str(), case.as_str())}>
             <span class="sr-only">{ heading }</span>
             { curve(cell, end_us) }

@@ -3,7 +3,7 @@
 
 use super::broadcast_tree::BroadcastTree;
 use super::labels;
-use super::layout::{Layout, Point};
+use super::layout::{Layout, Point, Shape};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use super::views::ViewKind;
 use super::zones::{Discs, Zones};
@@ -77,6 +77,8 @@ impl Figure {
         // Make the lines between nodes more transparent in large clusters, where so many lines overlap that
         // they would form a solid area.
         let alpha = (20.0 / self.layout.nodes.len().max(1) as f32).clamp(0.08, 0.6);
+        // In a tree, the edges to a node's children start behind its label.
+        let covered = self.names.iter().filter(|_| self.layout.shape == Shape::Levels).map(labels::bounds);
         vec![
             layer(
                 Color::Line,
@@ -86,6 +88,7 @@ impl Figure {
             ),
             layer(Color::Left, alpha * 0.6, Ink::Dashed(1.0), Shapes::Lines(self.back.clone())),
             layer(Color::Left, alpha, Ink::Stroke(1.0), Shapes::Lines(self.lines.clone())),
+            layer(Color::Ground, 1.0, Ink::Fill, Shapes::Boxes(covered.collect())),
             words(Anchor::Middle, self.discs.words.clone()),
             words(Anchor::Middle, self.names.clone()),
         ]

@@ -128,6 +128,12 @@ pub fn widest_px(names: &[String]) -> f32 {
     names.iter().map(|name| 2.0 * half_px(name)).fold(0.0, f32::max)
 }
 
+/// Returns the corners of the box that a label covers.
+pub fn bounds((at, name): &(Point, String)) -> (Point, Point) {
+    let (right, down) = (half_px(name) + 1.0, LINE_PX / 2.0 + 1.0);
+    (Point::new(at.x - right, at.y - down), Point::new(at.x + right, at.y + down))
+}
+
 fn half_px(name: &str) -> f32 {
     name.chars().count() as f32 * CHAR_PX / 2.0
 }

@@ -4,6 +4,8 @@ pub mod views;
 pub mod figure;
 pub mod scene;
 pub mod chart;
+pub mod line_chart;
+pub mod hover;
 pub mod broadcast_tree;
 pub mod layout;
 pub mod layout_rows;

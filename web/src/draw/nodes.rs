@@ -159,13 +159,22 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: b
         }
     }
     let size = message_size(radius);
+    let [rings, slashes] = lost_messages(size, lost);
     vec![
         layer(Color::Talk, 0.5, Ink::Stroke(1.0), Shapes::Lines(ways)),
         layer(Color::Fresh, 0.55, Ink::Stroke(size * 0.8), Shapes::Lines(tails)),
         layer(Color::Talk, 1.0, Ink::Fill, Shapes::Circles(size * 0.65, talking)),
         layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(size, carrying)),
-        layer(Color::Down, 1.0, Ink::Stroke(1.75), Shapes::Crosses(size, lost)),
+        rings,
+        slashes,
     ]
+}
+
+/// Returns the symbols of lost messages. They are slashed circles, because a cross means a node that is down.
+pub fn lost_messages(size: f32, places: Vec<Point>) -> [Layer; 2] {
+    let slash = |at: &Point| (Point::new(at.x - size, at.y + size), Point::new(at.x + size, at.y - size));
+    let slashes = Shapes::Lines(places.iter().map(slash).collect());
+    [Shapes::Circles(size, places), slashes].map(|shapes| layer(Color::Down, 1.0, Ink::Stroke(1.4), shapes))
 }
 
 /// Returns the radius of the dot that represents a message, given the radius of a node.
@@ -230,12 +239,15 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_message_stops_half_way_as_a_cross() {
+    fn lost_message_stops_halfway_and_differs_from_down_node() {
         let (from, to) = (Point::new(0.0, 0.0), Point::new(10.0, 0.0));
         let message = |part, is_lost| Message { from, to, part, is_payload: true, is_lost };
         assert_eq!([message(0.9, true).at().x, message(0.9, false).at().x], [5.0, 9.0]);
         let of = |message| messages([message].into_iter(), 8.0, true);
-        let is_cross = |layer: &Layer| layer.color == Color::Down && !layer.shapes.is_empty();
-        assert!(of(message(0.9, true)).iter().any(is_cross) && !of(message(0.9, false)).iter().any(is_cross));
+        let is_red = |layer: &Layer| layer.color == Color::Down && !layer.shapes.is_empty();
+        assert!(of(message(0.9, true)).iter().any(is_red) && !of(message(0.9, false)).iter().any(is_red));
+        let is_cross = |layer: &Layer| matches!(layer.shapes, Shapes::Crosses(..));
+        assert!(look(State::Down, WriteState::Lacks).iter().any(is_cross));
+        assert!(!of(message(0.9, true)).iter().any(is_cross));
     }
 }

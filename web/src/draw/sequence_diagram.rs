@@ -2,11 +2,11 @@
 //! line from its send to its arrival (Lamport, "Time, Clocks, and the Ordering of Events", 1978, fig. 1). All
 //! times are microseconds on one clock.
 
+use super::chart::time_label;
 use super::layout::{Point, round_step};
 use super::nodes::{Node, State, WriteState, nodes};
 use super::scene::{Hit, MESSAGE_REACH_PX};
 use super::shapes::{Anchor, Color, Ink, Layer, Shapes, head, layer};
-use crate::format::moment;
 
 #[derive(Clone, Debug, Default)]
 pub struct Diagram {
@@ -78,6 +78,8 @@ pub enum Clock {
     /// The time axis is labelled with absolute times.
     #[default]
     Reads,
+    /// The time axis is labelled with the time of day. The value is the Unix time of time 0, in microseconds.
+    TimeOfDay(u64),
     /// The time axis is labelled with times relative to the diagram's right edge. That edge is labelled
     /// "now", or "then" if it shows a past time.
     Ago {
@@ -208,14 +210,20 @@ impl Diagram {
     /// is available.
     fn moments(&self, scale: Scale) -> Vec<Layer> {
         let (left, bottom) = (scale.left, self.bottom());
-        let most = (scale.wide / MOMENT_PX).max(1.0) as u64;
+        // A time of day is about twice as wide as a number of seconds.
+        let label_px = if matches!(self.clock, Clock::TimeOfDay(_)) { 2.0 * MOMENT_PX } else { MOMENT_PX };
+        let most = (scale.wide / label_px).max(1.0) as u64;
         let mut step = step_us(self.window_us);
         while self.window_us / step > most {
             step *= 2;
         }
         // If the axis shows relative times, its ticks are counted back from the right edge and so do not
         // move. If it shows absolute times, its ticks are at multiples of `step` and scroll as time advances.
-        let last_us = if self.clock == Clock::Reads { self.now_us / step * step } else { self.now_us };
+        let last_us = match self.clock {
+            Clock::Reads => self.now_us / step * step,
+            Clock::TimeOfDay(epoch_us) => self.now_us.saturating_sub((epoch_us % step + self.now_us) % step),
+            Clock::Ago { .. } => self.now_us,
+        };
         let (mut ticks, mut words) = (Vec::new(), Vec::new());
         for count in 0..=self.window_us / step {
             let Some(at_us) = last_us.checked_sub(count * step) else { break };
@@ -225,7 +233,8 @@ impl Diagram {
             }
             ticks.push((Point::new(x, self.top), Point::new(x, bottom)));
             let name = match self.clock {
-                Clock::Reads => moment(at_us, step),
+                Clock::Reads => time_label(at_us, step, None),
+                Clock::TimeOfDay(epoch_us) => time_label(at_us, step, Some(epoch_us)),
                 Clock::Ago { is_past } => ago(count * step, is_past),
             };
             words.push((Point::new(x, bottom + 12.0), name));
@@ -296,7 +305,7 @@ impl Diagram {
         let (mut talk, mut carrying, mut heads) = (Vec::new(), Vec::new(), Vec::new());
         let (mut open_talk, mut open, mut talk_heads) = (Vec::new(), Vec::new(), Vec::new());
         let has_heads = self.messages.len() <= HEADS_MAX;
-        let (mut lost, mut crosses, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut lost, mut lost_ends, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
         for message in &self.messages {
             let Some((from, to, is_there)) = self.way(scale, message) else { continue };
             if self.looked == Some(message.id) {
@@ -305,7 +314,7 @@ impl Diagram {
             match (message.is_lost, message.is_payload, message.came_us.is_some()) {
                 (true, ..) => {
                     lost.push((from, to));
-                    crosses.push(to);
+                    lost_ends.push(to);
                 }
                 (_, true, true) => {
                     carrying.push((from, to));
@@ -323,6 +332,7 @@ impl Diagram {
                 (_, false, false) => open_talk.push((from, to)),
             }
         }
+        let [rings, slashes] = super::nodes::lost_messages(3.5, lost_ends);
         vec![
             layer(Color::Focus, 0.35, Ink::Stroke(6.0), Shapes::Lines(chosen)),
             layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(talk)),
@@ -332,7 +342,8 @@ impl Diagram {
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(heads)),
             layer(Color::Fresh, 1.0, Ink::Dashed(1.5), Shapes::Lines(open)),
             layer(Color::Down, 0.9, Ink::Stroke(1.5), Shapes::Lines(lost)),
-            layer(Color::Down, 1.0, Ink::Stroke(1.75), Shapes::Crosses(3.5, crosses)),
+            rings,
+            slashes,
         ]
     }
 
@@ -402,6 +413,7 @@ fn ago(us: u64, is_past: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::format::moment;
 
     const S: u64 = 1_000_000;
 
@@ -458,12 +470,12 @@ mod tests {
     }
 
     #[test]
-    fn unconfirmed_messages_are_dashed_and_lost_ones_crossed() {
+    fn unconfirmed_messages_are_dashed_and_lost_ones_marked() {
         let open = message(1, Some(12 * S), None, false);
         let layers = diagram(vec![open, message(2, Some(14 * S), None, true)]).layers();
         let has = |color, wanted: fn(&Layer) -> bool| layers.iter().any(|l| l.color == color && wanted(l));
         assert!(has(Color::Fresh, |l| matches!(l.ink, Ink::Dashed(_))));
-        assert!(has(Color::Down, |l| matches!(&l.shapes, Shapes::Crosses(_, at) if at.len() == 1)));
+        assert!(has(Color::Down, |l| matches!(&l.shapes, Shapes::Circles(_, at) if at.len() == 1)));
     }
 
     #[test]

@@ -20,6 +20,7 @@ use super::panel::settings_panel::SettingsPanel;
 use super::panel::statistics_panel::figures;
 use super::panel::story_panel::story;
 use super::panel::time_bar::time_bar;
+use super::picture::chart::Chart;
 use super::share_state::ShareMsg;
 use super::wire::paths::{PathSymbols, paths_cut_words};
 use super::wire::protocol::Spread;
@@ -29,6 +30,7 @@ use crate::replay::panel::{in_words, no_recording, recording};
 use crate::runs::Sweep;
 use crate::share::dialog::Intent;
 use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Select, SourceBar, Tone};
+use std::rc::Rc;
 use yew::prelude::*;
 
 impl Lab {
@@ -39,7 +41,8 @@ impl Lab {
             return self.render_empty(ctx, &view, on);
         }
         let (tone, words) = status(&view);
-        let theory = self.theory.as_ref().map(|theory| theory.summary.as_str());
+        let theory =
+            self.theory.as_ref().filter(|_| view.shows_theory()).map(|theory| theory.summary.as_str());
         let on_share = ctx.link().callback(|()| Msg::Share(ShareMsg::Intent(Intent::Open)));
         html! {
             <div class="lab" data-testid={if recorded { "replay" } else { "lab" }}
@@ -63,17 +66,25 @@ impl Lab {
                     { self.picture(ctx, &view, on) }
                     { self.side(ctx, &view, on) }
                 </div>
-                { time_bar(&view, &self.canvas_set.chart, theory, self.pace.shortfall(), on) }
+                { time_bar(&view, &self.canvas_set.chart, theory, self.chart_values(), self.pace.shortfall(), on) }
                 <Announcer text={announced(&view, words)} />
                 if view.meter {
                     { self.meter() }
                 }
                 { self.share_dialog(ctx) }
                 if view.help {
-                    { help(view.keys, view.meter, on) }
+                    { help(&view, on) }
                 }
             </div>
         }
+    }
+
+    /// Returns a callback that describes the time bar's chart at a horizontal position from 0 to 1.
+    fn chart_values(&self) -> Callback<f64, String> {
+        let (view, theory, band) = (Rc::clone(&self.view), self.theory.clone(), self.band.clone());
+        Callback::from(move |position| {
+            Chart::of(&view.borrow(), theory.as_deref(), band.as_deref()).values_at(position)
+        })
     }
 
     /// Renders the Replay section while no recording is open.
@@ -102,7 +113,9 @@ impl Lab {
             },
             (Side::Figures, _) => Html::default(),
             _ => match &view.replay {
-                Some(recorded) => recording(recorded, &on_file(on), ways(on)),
+                Some(recorded) => {
+                    recording(recorded, view.now_us, &on_file(on), on.reform(Action::Seek), ways(on))
+                }
                 None => html! {
                     <HomePanel setup={view.setup.clone()} errors={view.errors.clone()} preset={view.preset} own_name={view.own_name.clone()}
                         wants_new_run={view.wants_new_run()} is_cut={view.spread.has_cuts()} on={on.clone()} />
@@ -131,9 +144,9 @@ impl Lab {
 
     fn picture(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
         let table = if view.view_kind == ViewKind::Table { node_table(view, on) } else { Html::default() };
-        // The ring view draws a partition as brackets instead of circling the separated nodes, so omit the
-        // circle from its legend.
-        let signs = PathSymbols { parts: view.parts > 1 && view.view_kind != ViewKind::Ring, ..view.signs };
+        // The ring view draws a partition as a line, and the other views circle the separated nodes.
+        let (is_parted, is_ring) = (view.parts > 1, view.view_kind == ViewKind::Ring);
+        let signs = PathSymbols { parts: is_parted && !is_ring, border: is_parted && is_ring, ..view.signs };
         html! {
             <PicturePanel view_kind={view.view_kind} signs={signs} has_unknown={view.has_unknown} knows_truth={!view.is_of_real_nodes()} nodes={view.nodes()} source={source(view, on)} hint={hint(view).filter(|_| view.view_kind.has_positions())}
                 caption={view.caption(self.canvas_set.rows()).map(AttrValue::from)} options={super::panel::view_options::options(view, on)}
@@ -290,6 +303,10 @@ fn facts(view: &View) -> String {
         return in_words(recorded);
     }
     let Some(scenario) = &view.scenario else { return "No run".to_owned() };
+    if view.story_step().is_some() {
+        // The story has not explained strategies, packet loss or seeds.
+        return format!("Simulation of {}", nodes(scenario.nodes));
+    }
     let tuning = &scenario.tuning;
     format!(
         "{} · {} · {}% loss · seed {}",
@@ -343,10 +360,10 @@ fn hint(view: &View) -> Option<AttrValue> {
     }
     if let Some(recorded) = &view.replay {
         let is_opened = view.now_us == recorded.opens_us && !view.playing && view.goal_us.is_none();
-        let place = if recorded.opens_us > 0 {
-            "Paused just before the last known write."
-        } else {
-            "Paused at the start."
+        let place = match recorded.incidents.last() {
+            Some(incident) => &format!("Paused at the latest incident: {}.", incident.text),
+            None if recorded.opens_us > 0 => "Paused just before the last write.",
+            None => "Paused at the start.",
         };
         is_opened.then(|| format!("{place} Press Play or Space, or drag the timeline.").into())
     } else if view.is_fresh() && !view.playing && view.goal_us.is_none() {

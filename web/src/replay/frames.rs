@@ -288,7 +288,7 @@ impl Recording {
             EntryLine {
                 key: key.as_str().to_owned(),
                 is_counter: *kind == Kind::Counter,
-                value: crate::format::seconds(*at_us),
+                value: self.facts.time(*at_us),
                 author: from.map(|from| self.roster.names[from as usize].clone()),
             }
         };

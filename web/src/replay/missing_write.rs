@@ -4,7 +4,6 @@
 use super::cluster::TrackedWrite;
 use super::recording::Recording;
 use crate::draw::nodes::WriteState;
-use crate::format::seconds;
 use crate::lab::simulation::missing_write::lost_how;
 use crate::lab::wire::diagnostics::{Explanation, Reason};
 use crate::lab::wire::protocol::NodeState;
@@ -99,12 +98,15 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
         let from = name(from);
         return (
             Reason::Throttled,
-            format!("{from} has the write, but its message to {it} was rate limited at {}.", seconds(at_us)),
+            format!(
+                "{from} has the write, but its message to {it} was rate limited at {}.",
+                recording.facts.time(at_us)
+            ),
         );
     }
     if let Some((way, fate)) = lost {
         let how = lost_how(fate);
-        let (kind, from, at) = (way.kind.as_str(), name(way.from), seconds(way.ends_us));
+        let (kind, from, at) = (way.kind.as_str(), name(way.from), recording.facts.time(way.ends_us));
         return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
     (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))
@@ -131,14 +133,14 @@ fn next(recording: &Recording, write: &TrackedWrite, node: u32, reason: Reason) 
             format!(
                 "The key “{}” changes at {}, with an update from {from}.",
                 write.key.as_str(),
-                seconds(at_us)
+                recording.facts.time(at_us)
             )
         }
         Some((at_us, None)) => {
             format!(
                 "The key “{}” changes at {}, by a local write or expiry.",
                 write.key.as_str(),
-                seconds(at_us)
+                recording.facts.time(at_us)
             )
         }
         None if ahead.len() > AHEAD_MAX => format!("None in the next {AHEAD_MAX} events."),

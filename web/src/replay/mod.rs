@@ -4,6 +4,7 @@
 
 pub mod file;
 mod matching;
+mod incidents;
 mod cluster;
 pub mod recording;
 mod missing_write;
@@ -11,4 +12,5 @@ mod frames;
 pub mod worker;
 
 pub mod panel;
+pub mod timeline;
 pub mod inspector;

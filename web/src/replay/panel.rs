@@ -3,9 +3,8 @@
 use super::file::BYTES_MAX;
 use crate::browser::files::{self, Given};
 use crate::format::{group, nodes, seconds, zone};
-use crate::lab::wire::recording_summary::RecordingSummary as Recorded;
+use crate::lab::wire::recording_summary::{Incident, RecordingSummary as Recorded};
 use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
-use rumormill_core::Instant;
 use yew::prelude::*;
 
 /// The `id` of the file input.
@@ -55,34 +54,59 @@ pub fn no_recording(on_file: &Callback<Given>) -> Html {
     }
 }
 
-/// Renders the panel that summarises a recording and lists the data missing from it.
-pub fn recording(recorded: &Recorded, on_file: &Callback<Given>, ways: Html) -> Html {
+/// Renders the panel that summarises a recording and lists its incidents. `now_us` is the playback position.
+pub fn recording(
+    recorded: &Recorded,
+    now_us: u64,
+    on_file: &Callback<Given>,
+    on_seek: Callback<u64>,
+    ways: Html,
+) -> Html {
+    let incidents = recorded.incidents.iter().rev().map(|&Incident { at_us, is_critical, ref text }| {
+        html! {
+            <li>
+                <button type="button" class="incident" aria-current={(at_us == now_us).then_some("time")}
+                    onclick={on_seek.reform(move |_| at_us)}>
+                    <i class={classes!("mark-incident", is_critical.then_some("is-critical"))}></i>
+                    <time class="num">{ recorded.time(at_us) }</time>{ " " }<span>{ text }</span>
+                </button>
+            </li>
+        }
+    });
     html! {
         <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
             <div class="stack">
+                <section aria-label="Incidents" data-testid="recording-incidents">
+                    <h3>{ "Incidents" }</h3>
+                    if recorded.incidents.is_empty() {
+                        <p class="field-hint">{ "None recorded." }</p>
+                    } else {
+                        <ol class="recorded-incidents">{ for incidents }</ol>
+                    }
+                </section>
+                <nav class="ways" aria-label="More">{ ways }</nav>
                 { fact_list("recording-facts", facts(recorded)) }
                 <div class="buttons">{ open_trace(false, on_file) }</div>
-                if !recorded.gaps.is_empty() {
-                    <section aria-label="Missing data" data-testid="recording-gaps">
-                        <h3>{ "Missing data" }</h3>
-                        <ul class="gaps">{ for recorded.gaps.iter().map(|gap| html! { <li>{ gap }</li> }) }</ul>
-                    </section>
-                }
-                <nav class="ways" aria-label="More">{ ways }</nav>
-                <section aria-label="Limitations">
-                    <h3>{ "Limitations" }</h3>
-                    <ul class="gaps">
-                        <li>{ "Values are not recorded. A node counts as having a write once the key has \
-                            changed on that node." }</li>
-                        <li>{ "Rate limit tokens, send queues and peer selection are not recorded. The \
-                            cause of a missing write is inferred from sent, lost and throttled messages \
-                            and from partitions." }</li>
-                        if recorded.is_live {
-                            <li>{ "Times between nodes are approximate, because each node has its own clock." }</li>
-                        }
-                        <li>{ "Recordings are read-only." }</li>
-                    </ul>
-                </section>
+                <div class="caveats">
+                    if !recorded.gaps.is_empty() {
+                        <details data-testid="recording-gaps">
+                            <summary data-testid="show-gaps">{ format!("Missing data ({})", recorded.gaps.len()) }</summary>
+                            <ul class="gaps">{ for recorded.gaps.iter().map(|gap| html! { <li>{ gap }</li> }) }</ul>
+                        </details>
+                    }
+                    <details>
+                        <summary>{ "Limitations" }</summary>
+                        <ul class="gaps">
+                            <li>{ "Recordings are read-only and contain no values." }</li>
+                            <li>{ "Rate limit tokens, send queues and peer selection are not recorded. The \
+                                cause of a missing write is derived from sent, lost and throttled messages \
+                                and from partitions." }</li>
+                            if recorded.is_live {
+                                <li>{ "Times between nodes are approximate, because each node has its own clock." }</li>
+                            }
+                        </ul>
+                    </details>
+                </div>
             </div>
         </Panel>
     }
@@ -96,18 +120,10 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
     facts.push(("Nodes", group(recorded.names.len() as u64)));
     facts.push(("Events", group(recorded.records)));
     facts.push(("Duration", seconds(recorded.span_us)));
-    if let Some(time) = time_of_day(recorded, 0) {
-        facts.push(("Start", format!("{time} {}", zone())));
+    if recorded.first_us.is_some() {
+        facts.push(("Start", format!("{} {}", recorded.time(0), zone())));
     }
     facts
-}
-
-/// Returns the time of day at `at_us` after the start of a recording, or `None` if the recording uses
-/// simulated time.
-pub fn time_of_day(recorded: &Recorded, at_us: u64) -> Option<String> {
-    recorded
-        .first_us
-        .map(|first_us| crate::format::time_of_day(Instant::from_micros(first_us.saturating_add(at_us))))
 }
 
 /// Returns a one-line summary of the recording.

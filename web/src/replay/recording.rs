@@ -2,14 +2,14 @@
 
 use super::cluster::{CUTS_MAX, Cluster, Roster};
 use super::file::Read;
+use super::incidents::incidents;
 use super::matching::{Transfers, ways};
-use crate::format::seconds;
 use crate::lab::wire::protocol::{Operation, Sample};
-use crate::lab::wire::recording_summary::RecordingSummary;
+use crate::lab::wire::recording_summary::{RecordingSummary, format_time};
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
-use rumormill_core::{Instant, NodeId, TraceRecord};
+use rumormill_core::{Instant, NodeId, Status, TraceRecord};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -39,10 +39,11 @@ const ROUND_US: u64 = 1_000_000;
 /// mentions it less than this long before.
 const NEW_US: u64 = 1_000_000;
 
-/// If a recording of real nodes is longer than this, playback starts just before its last write.
-const LONG_US: u64 = 30_000_000;
+/// Maximum number of chart samples that are taken at individual changes, in addition to the periodic ones.
+/// They keep the propagation of the latest writes visible when the timeline is zoomed.
+const CHANGE_SAMPLES_MAX: usize = 2_500;
 
-/// How long before the last write the playback of a long recording starts.
+/// How long before the last write playback starts if the recording has no incidents.
 const BEFORE_WRITE_US: u64 = 200_000;
 
 /// The explanation shown to the user when a recording of real nodes lacks messages.
@@ -116,7 +117,8 @@ impl Recording {
             round_us: round_us(&records),
             first_us: from_first.then_some(first_us),
             is_live: !roster.records_lifecycle,
-            gaps: gaps(&read, &records, &roster, &ways, in_order, too_late),
+            gaps: gaps(&read, &records, &roster, &ways, in_order, too_late, from_first.then_some(first_us)),
+            incidents: incidents(&records),
         };
         let cluster = Cluster::new(&roster);
         let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &roster)).collect();
@@ -141,10 +143,10 @@ impl Recording {
             is_new: true,
         };
         recording.play_through();
-        let latest = recording.cluster.writes.back().filter(|_| !recording.roster.records_lifecycle);
-        if let Some(write) = latest.filter(|_| recording.facts.span_us > LONG_US) {
-            recording.facts.opens_us = write.at_us.saturating_sub(BEFORE_WRITE_US);
-        }
+        let incident_us = recording.facts.incidents.last().map(|incident| incident.at_us);
+        let write_us =
+            recording.cluster.writes.back().map(|write| write.at_us.saturating_sub(BEFORE_WRITE_US));
+        recording.facts.opens_us = incident_us.or(write_us).unwrap_or(0);
         let unkept = recording.cluster.cuts_unkept();
         if unkept > 0 {
             recording.facts.gaps.push(format!(
@@ -250,6 +252,7 @@ impl Recording {
     fn play_through(&mut self) {
         let every_us = (self.end_us() / SAMPLES).max(1_000);
         let mut due_us = 0;
+        let mut changes_left = self.records.iter().filter(|record| changes_coverage(record)).count();
         while self.at < self.records.len() {
             let at_us = self.records[self.at].at.as_micros();
             if at_us >= due_us {
@@ -257,6 +260,12 @@ impl Recording {
                 due_us = (at_us / every_us + 1).saturating_mul(every_us);
             }
             self.apply_next();
+            if changes_coverage(&self.records[self.at - 1]) {
+                changes_left -= 1;
+                if changes_left < CHANGE_SAMPLES_MAX {
+                    self.samples.push(self.sample(at_us));
+                }
+            }
             if self.at.is_multiple_of(self.spacing) {
                 self.keep();
             }
@@ -292,6 +301,15 @@ impl Recording {
             arrived: cluster.arrived,
         }
     }
+}
+
+/// Returns `true` if `record` can change the number of running nodes that have a write.
+fn changes_coverage(record: &TraceRecord) -> bool {
+    matches!(
+        record.event,
+        TraceEvent::Crashed
+            | TraceEvent::Node(Event::Changed { .. } | Event::Member { status: Status::Down, .. })
+    )
 }
 
 fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
@@ -368,6 +386,7 @@ fn gaps(
     ways: &Transfers,
     in_order: bool,
     too_late: usize,
+    epoch_us: Option<u64>,
 ) -> Vec<String> {
     let mut gaps = Vec::new();
     if too_late > 0 {
@@ -417,7 +436,7 @@ fn gaps(
     } else if ways.ways.is_empty() {
         gaps.push(format!("No messages were recorded: {TRACED_WHILE}"));
     } else if !roster.records_lifecycle {
-        let spans = without_messages(records);
+        let spans = without_messages(records, epoch_us);
         let mut intervals: Vec<String> =
             spans.iter().take(3).map(|[from, to]| format!("from {from} to {to}")).collect();
         if spans.len() > intervals.len() {
@@ -432,7 +451,7 @@ fn gaps(
 
 /// Returns the formatted start and end of each long interval without recorded messages. A running node sends
 /// messages in every gossip round, so message tracing must have been off during these intervals.
-fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
+fn without_messages(records: &[TraceRecord], epoch_us: Option<u64>) -> Vec<[String; 2]> {
     let long_us = 5 * round_us(records);
     let is_message =
         |event: &TraceEvent| matches!(event, TraceEvent::Node(Event::Sent { .. } | Event::Received { .. }));
@@ -441,7 +460,7 @@ fn without_messages(records: &[TraceRecord]) -> Vec<[String; 2]> {
         if is_message(&record.event) || at + 1 == records.len() {
             let at_us = record.at.as_micros();
             if at_us - before_us > long_us {
-                spans.push([before_us, at_us].map(seconds));
+                spans.push([before_us, at_us].map(|us| format_time(epoch_us, us)));
             }
             before_us = at_us;
         }

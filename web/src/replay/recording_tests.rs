@@ -69,6 +69,17 @@ fn write_path_stops_at_node_that_received_it_again() {
 }
 
 #[test]
+fn recording_opens_at_latest_incident_or_else_before_last_write() {
+    let mut scenario = eventful();
+    scenario.acts.retain(|timed| !matches!(timed.act, Act::Partition { .. }));
+    let facts = opened(&traced(&scenario).0).facts().clone();
+    let incidents: Vec<_> = facts.incidents.iter().map(|incident| incident.text.as_str()).collect();
+    assert_eq!((facts.opens_us, incidents), (1_500_000, vec!["n7 crashed"]));
+    scenario.acts.retain(|timed| !matches!(timed.act, Act::Crash { .. }));
+    assert_eq!(opened(&traced(&scenario).0).facts().opens_us, 2_500_000 - BEFORE_WRITE_US);
+}
+
+#[test]
 fn each_action_produces_one_mark() {
     let scenario = eventful();
     let marks: Vec<u64> = opened(&traced(&scenario).0).operations.iter().map(|(at_us, _)| *at_us).collect();

@@ -29,6 +29,10 @@ pub enum IconName {
     Share,
     Save,
     Open,
+    ZoomIn,
+    ZoomOut,
+    Left,
+    Right,
     More,
 }
 
@@ -48,6 +52,10 @@ impl IconName {
             Self::Crash => "M4 4l8 8M12 4l-8 8",
             Self::Cut => "M8 1.5v2.6M8 6.2v3.6M8 11.9v2.6M5 8H1.5M14.5 8H11",
             Self::Write => "M2.5 13.5l.8-3.2 7.6-7.6 2.4 2.4-7.6 7.6z",
+            Self::ZoomIn => "M7 2.2a4.8 4.8 0 1 0 0 9.6 4.8 4.8 0 1 0 0-9.6M10.6 10.6L14 14M5 7h4M7 5v4",
+            Self::ZoomOut => "M7 2.2a4.8 4.8 0 1 0 0 9.6 4.8 4.8 0 1 0 0-9.6M10.6 10.6L14 14M5 7h4",
+            Self::Left => "M10 3L5 8l5 5",
+            Self::Right => "M6 3l5 5-5 5",
             Self::Plus => "M8 3v10M3 8h10",
             Self::Sun => {
                 "M8 5.2a2.8 2.8 0 1 0 0 5.6 2.8 2.8 0 1 0 0-5.6M8 1v1.4M8 13.6V15M1 8h1.4M13.6 8H15M3 3l1 1M12 12l1 1M3 13l1-1M12 4l1-1"

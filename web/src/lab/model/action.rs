@@ -4,6 +4,7 @@ use crate::browser::files::Given;
 use crate::lab::model::faults::Fault;
 use crate::lab::model::handoff::Handoff;
 use crate::lab::model::story_state::Move;
+use crate::lab::model::zoom::Zoom;
 use crate::lab::wire::protocol::{MessageRef, Operation};
 use crate::lab::wire::setup::Edit;
 use crate::share::link::Opened;
@@ -76,6 +77,8 @@ pub enum Action {
     Seek(u64),
     /// Seeks to the furthest time that playback has reached.
     ToEnd,
+    /// Zooms or pans the timeline of a recording.
+    Zoom(Zoom),
     /// Starts an alternative history of the simulation at the current time. The existing history is kept.
     Fork,
     /// Switches to the simulation's alternative history with this index.

@@ -26,6 +26,9 @@ impl View {
         self.reported_run = frame.run;
         self.marks.clone_from(&frame.marks);
         self.has_unknown = frame.marks.iter().any(|mark| mark.news == WriteState::Unknown);
+        if self.now_us != frame.now_us {
+            self.zoom = self.zoom.map(|range| range.following(frame.now_us, self.scale_us()));
+        }
         self.now_us = frame.now_us;
         self.spread = frame.spread;
         self.parts = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);

@@ -4,6 +4,7 @@ use crate::browser::page::Key;
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::model::faults::{self, Fault};
 use crate::lab::model::state::View;
+use crate::lab::model::zoom::Zoom;
 use crate::lab::wire::protocol::Operation;
 
 /// The `id` of the cluster diagram's canvas. While it has the focus, the arrow keys select other nodes.
@@ -47,6 +48,29 @@ pub const HELP: [(&str, &str); 19] = [
     ("?", "Show this help"),
 ];
 
+/// The shortcuts for the timeline of a recording. They replace the Lab's shortcuts for the same keys.
+pub const REPLAY_HELP: [(&str, &str); 4] = [
+    ("w s", "Zoom in, zoom out (or use the wheel)"),
+    ("a d", "Pan left, pan right (or Shift and the wheel)"),
+    ("0", "Show the whole recording"),
+    ("n N", "Next incident, previous incident"),
+];
+
+/// Returns the action of one of the keys in [`REPLAY_HELP`], if a recording is open.
+fn replay_action(key: &str, view: &View) -> Option<Action> {
+    let mut incidents = view.replay.as_ref()?.incidents.iter().map(|incident| incident.at_us);
+    Some(match key {
+        "w" => Action::Zoom(Zoom::IN),
+        "s" => Action::Zoom(Zoom::OUT),
+        "a" => Action::Zoom(Zoom::EARLIER),
+        "d" => Action::Zoom(Zoom::LATER),
+        "0" => Action::Zoom(Zoom::Reset),
+        "n" => Action::Seek(incidents.find(|at_us| *at_us > view.now_us).unwrap_or(view.now_us)),
+        "N" => Action::Seek(incidents.rfind(|at_us| *at_us < view.now_us).unwrap_or(view.now_us)),
+        _ => return None,
+    })
+}
+
 /// Returns the effect of a key press. Keys pressed in an input field, in a dialog or with a modifier are
 /// ignored.
 pub fn intent(key: &Key, view: &View) -> Option<Intent> {
@@ -73,6 +97,9 @@ pub fn intent(key: &Key, view: &View) -> Option<Intent> {
     }
     if !view.keys && key.is_sign() && key.name != "?" {
         return None;
+    }
+    if let Some(action) = replay_action(&key.name, view) {
+        return Some(Intent::Dispatch(action));
     }
     // If a key is held down, repeat its action only if it steps through the simulation or changes the
     // playback speed.

@@ -135,7 +135,7 @@ impl View {
     pub(in crate::lab) fn clear_run(&mut self, nodes: u32) {
         self.run += 1;
         self.pause_playback();
-        (self.end_us, self.branch) = (0, 0);
+        (self.end_us, self.branch, self.zoom) = (0, 0, None);
         self.branches.clear();
         self.selected = self.selected.filter(|node| *node < nodes);
         (self.filter.node, self.refused) = (None, None);
@@ -186,6 +186,8 @@ impl View {
     /// loading, because the newer file may turn out to be invalid.
     pub fn take_opened(&mut self, run: u32, facts: RecordingSummary) -> Vec<Command> {
         let (nodes, opens_us) = (facts.names.len() as u32, facts.opens_us);
+        // A write spreads too fast to see in real time, whereas an incident lasts for seconds.
+        self.speed = if facts.incidents.is_empty() { presets::SLOW } else { REAL_TIME };
         self.replay = Some(Rc::new(facts));
         (self.selected, self.view_kind_is_own) = (None, false);
         self.clear_run(nodes);

@@ -16,6 +16,7 @@ pub mod loading;
 pub mod pace;
 pub mod presets;
 pub mod time_scale;
+pub mod zoom;
 pub mod selection;
 pub mod view_kind;
 pub mod status;

@@ -10,12 +10,13 @@ use crate::lab::model::setup_history::History;
 use crate::lab::model::status::ClusterStatus;
 use crate::lab::model::story_state::Story;
 use crate::lab::model::time_scale::scale_us;
+use crate::lab::model::zoom::TimeRange;
 use crate::lab::wire::paths::PathSymbols;
 use crate::lab::wire::protocol::{
     Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Spread, Totals, ViewData,
     WriteLine,
 };
-use crate::lab::wire::recording_summary::RecordingSummary;
+use crate::lab::wire::recording_summary::{RecordingSummary, format_time};
 use crate::lab::wire::series::Series;
 use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::runs::Plan;
@@ -110,6 +111,8 @@ pub struct View {
     /// The furthest simulated time that playback has reached in the history that is being played, in
     /// microseconds.
     pub end_us: u64,
+    /// The part of the recording that the timeline shows, if the user has zoomed.
+    pub(in crate::lab) zoom: Option<TimeRange>,
     pub branches: Vec<Branch>,
     /// The index in `branches` of the alternative history that is being played.
     pub branch: u32,
@@ -258,11 +261,14 @@ impl View {
             Action::BackRound => self.seek(self.now_us.saturating_sub(self.interval_us())),
             Action::Seek(to_us) => self.seek(to_us),
             Action::ToEnd => self.seek(self.end_us),
+            Action::Zoom(zoom) if self.replay.is_some() => {
+                self.zoom = Some(self.range().zoomed(zoom, self.now_us, self.scale_us()));
+            }
             Action::Fork if self.scenario.is_some() => {
                 self.pause_playback();
                 return vec![Command::Fork { look: self.look() }];
             }
-            Action::Fork => {}
+            Action::Zoom(_) | Action::Fork => {}
             Action::Branch(branch) => {
                 self.pause_playback();
                 // After switching to another history, the worker may need more than one command to reach the
@@ -432,9 +438,24 @@ impl View {
         BroadcastTree::of(&self.scenario.as_ref()?.tuning, self.zone_count() > 1)
     }
 
-    /// Returns the time at the right end of the time bar.
+    /// Returns the time at the right end of the time bar when it is not zoomed.
     pub fn scale_us(&self) -> u64 {
         scale_us(self.replay.is_some(), self.end_us.max(self.now_us))
+    }
+
+    /// Returns the time range that the time bar shows.
+    pub fn range(&self) -> TimeRange {
+        self.zoom.unwrap_or(TimeRange { start_us: 0, span_us: self.scale_us() })
+    }
+
+    /// Returns the Unix time of time 0, if a recording with clock times is open.
+    pub fn epoch_us(&self) -> Option<u64> {
+        self.replay.as_ref()?.first_us
+    }
+
+    /// Formats a time of the simulation or recording.
+    pub fn time(&self, at_us: u64) -> String {
+        format_time(self.epoch_us(), at_us)
     }
 
     /// Returns `true` if the simulation is at time zero and no operation has been applied.

@@ -108,11 +108,11 @@ const SCENES: &[Scene] = &[
         speed: SLOW - 0.3,
         operations: Vec::new,
         is_over: has_spread,
-        during: "n00 sends the write to a few nodes, which forward it to the rest.",
+        during: "n00 sends the write to several nodes, and some of them forward it to the rest.",
         result: |view, _| {
             format!(
-                "n00 sent the write to a few nodes, which forwarded it: a gossip broadcast. All {} \
-                 have it after {} and {}. Ten times as many nodes need one more hop.",
+                "n00 sent the write to several nodes, and some of them forwarded it: a gossip broadcast. \
+                 All {} have it after {} and {}. Ten times as many nodes need one more hop.",
                 view.spread.up,
                 hops(view.spread.hops),
                 span(took_us(view))
@@ -258,6 +258,11 @@ impl View {
     /// Returns the current tutorial step, or `None` if the tutorial is closed or the user has interrupted it.
     pub fn story_step(&self) -> Option<u8> {
         self.story.filter(|story| story.phase != Phase::Left).map(|story| SCENES[story.scene].step)
+    }
+
+    /// Returns `true` if the time bar shows the theoretical curve. The tutorial does not explain it.
+    pub fn shows_theory(&self) -> bool {
+        self.story_step().is_none()
     }
 
     /// Returns the caption of the current tutorial scene, if the tutorial is open.

@@ -1,7 +1,7 @@
 //! Values that depend on the selected visualisation: the data to request from the worker, the nodes in the
 //! sequence diagram, and captions.
 
-use crate::format::{group, seconds};
+use crate::format::group;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::state::{ROWS_PER_PAGE, View};
 use crate::lab::wire::protocol::{MATRIX_NODES_MAX, ReportOptions, ViewData, ViewRequest};
@@ -167,7 +167,7 @@ impl View {
                 write.key,
                 if write.is_recorded { "from" } else { "first seen on" },
                 self.display_name(write.node),
-                seconds(write.at_us),
+                self.time(write.at_us),
                 write.informed,
                 self.spread.up
             );

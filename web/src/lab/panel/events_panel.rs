@@ -1,10 +1,8 @@
 //! The panel that lists the events of a simulation or recording up to the playback position.
 
-use crate::format::seconds;
 use crate::lab::model::action::Action;
 use crate::lab::model::state::View;
 use crate::lab::panel::home_panel::back;
-use crate::replay::panel::time_of_day;
 use crate::ui::event_text::Topic;
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
 use yew::prelude::*;
@@ -13,14 +11,7 @@ pub fn events(view: &View, on: &Callback<Action>) -> Html {
     let rows = view.shown_lines(SHOWN_MAX).into_iter().map(|line| {
         let inspect =
             line.message.map(|(from, number)| on.reform(move |_| Action::MessageOf(from.clone(), number)));
-        let on_clocks = view.replay.as_ref().and_then(|recorded| time_of_day(recorded, line.at_us));
-        row(
-            line.number,
-            line.topic.as_str(),
-            on_clocks.unwrap_or_else(|| seconds(line.at_us)),
-            line.text,
-            inspect,
-        )
+        row(line.number, line.topic.as_str(), view.time(line.at_us), line.text, inspect)
     });
     let is_only = view.filter.node.is_some();
     let scope = view.selected.map(|node| {

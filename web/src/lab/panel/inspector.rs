@@ -107,7 +107,7 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
             if !detail.path.is_empty() {
                 <details class="path" data-testid="path">
                     <summary>{ "Path" }</summary>
-                    <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, |node| view.display_name(node)) }</li> }) }</ol>
+                    <ol>{ for detail.path.iter().map(|hop| html! { <li>{ hop_words(hop, view) }</li> }) }</ol>
                 </details>
             }
         </div>
@@ -115,10 +115,10 @@ fn knowledge(view: &View, detail: &Detail) -> Html {
 }
 
 /// Describes one hop of a write's route: its sender, receiver and time, and why the message was sent.
-fn hop_words(hop: &Hop, display_name: impl Fn(u32) -> String) -> String {
+fn hop_words(hop: &Hop, view: &View) -> String {
     let how =
         hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));
-    format!("{} → {}, {}{how}", display_name(hop.from), display_name(hop.to), seconds(hop.at_us))
+    format!("{} → {}, {}{how}", view.display_name(hop.from), view.display_name(hop.to), view.time(hop.at_us))
 }
 
 /// Lists a message's contents.
@@ -157,7 +157,7 @@ fn news(detail: &Detail, view: &View) -> String {
         (Some((_, 0)), Some(_)) if recorded => "First node known to have the write.".to_owned(),
         (Some((_, 0)), Some(_)) => "Origin of the write.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => {
-            format!("Received the write, or a later one to its key, at {}.", seconds(at_us))
+            format!("Received the write, or a later one to its key, at {}.", view.time(at_us))
         }
         (None, Some(_)) if !is_covered || view.is_unrecorded(detail.node) => {
             "Not known to have the write.".to_owned()

@@ -2,14 +2,15 @@
 //! the speed control.
 
 use crate::browser::element;
-use crate::format::{after, group, hops, seconds, zone};
+use crate::draw::hover::Hover;
+use crate::format::{after, group, hops, zone};
 use crate::lab::model::action::Action;
 use crate::lab::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
 use crate::lab::model::state::View;
 use crate::lab::model::time_scale::{STEP_US, branch_label, forks, value_text};
 use crate::lab::wire::protocol::{Branch, Spread};
-use crate::replay::panel::time_of_day;
-use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, scale, slider};
+use crate::replay::timeline::{incident_marks, on_wheel, zoom_controls};
+use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, slider};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
@@ -17,11 +18,12 @@ const TO_END: StepButton = ("Go to the end", IconName::Last, "G", "to-end");
 const FORK: StepButton = ("Fork the run at this time", IconName::Fork, "f", "fork");
 
 /// Renders the time bar. If the simulation cannot keep up, `shortfall` is the actual playback speed as a
-/// fraction of the requested speed.
+/// fraction of the requested speed. `values` describes the chart at a horizontal position from 0 to 1.
 pub fn time_bar(
     view: &View,
     chart: &NodeRef,
     theory: Option<&str>,
+    values: Callback<f64, String>,
     shortfall: Option<f64>,
     on: &Callback<Action>,
 ) -> Html {
@@ -38,16 +40,17 @@ pub fn time_bar(
             }
         </p>
     };
-    let on_clocks = view.replay.as_ref().and_then(|recorded| time_of_day(recorded, view.now_us));
-    let on_clocks =
-        on_clocks.map(|time| html! { <small class="muted">{ format!(" {time} {}", zone()) }</small> });
+    let zone = view.epoch_us().map(|_| html! { <small class="muted">{ " " }{ zone() }</small> });
+    let zoom = view.replay.as_ref().map(|_| zoom_controls(view.range(), view.scale_us(), on));
+    // While the story is open, its own button is the main action.
+    let kind = if view.story_step().is_some() { ButtonKind::Plain } else { ButtonKind::Primary };
     TimeBar {
         prefix: "",
         state,
-        scale: Html::from_iter([course(view, chart, theory, on), branches(view, on)]),
-        play: (label, icon, ButtonKind::Primary),
+        scale: Html::from_iter([course(view, chart, theory, values, on), branches(view, on)]),
+        play: (label, icon, kind),
         on_play: on.reform(|()| Action::PlayPause),
-        clock: html! { <><span class="sr-only">{ "Time " }</span>{ seconds(view.now_us) }{ on_clocks }</> },
+        clock: html! { <><span class="sr-only">{ "Time " }</span>{ view.time(view.now_us) }{ zone }</> },
         shows_steps: view.steps,
         on_show_steps: on.reform(|()| Action::Steps),
         can_go_back: view.now_us > 0,
@@ -60,21 +63,44 @@ pub fn time_bar(
             Step::Round => Action::StepRound,
         }),
         more_steps,
-        controls: Html::from_iter([covered, speed(view.speed, shortfall.filter(|_| view.playing), on)]),
+        controls: Html::from_iter([
+            zoom.unwrap_or_default(),
+            covered,
+            speed(view.speed, shortfall.filter(|_| view.playing), on),
+        ]),
     }
     .html()
 }
 
-fn course(view: &View, chart: &NodeRef, theory: Option<&str>, on: &Callback<Action>) -> Html {
-    let (shown_us, span_us) = (view.seek_us.or(view.goal_us).unwrap_or(view.now_us), view.scale_us());
+/// Renders the chart, with the time slider and the marks drawn over it.
+fn course(
+    view: &View,
+    chart: &NodeRef,
+    theory: Option<&str>,
+    values: Callback<f64, String>,
+    on: &Callback<Action>,
+) -> Html {
+    let (shown_us, range) = (view.seek_us.or(view.goal_us).unwrap_or(view.now_us), view.range());
     let theory = theory.map(|theory| format!(" Theory: {theory}.")).unwrap_or_default();
     let label = format!("Nodes known to have the latest write over time: {}.{theory}", covered(&view.spread));
-    let (spoken, forks) = (value_text(shown_us, view.end_us), forks(&view.branches, view.branch, span_us));
-    scale(
-        html! { <canvas class="course-canvas" ref={chart} role="img" aria-label={label} data-testid="chart"></canvas> },
-        slider("scrubber", shown_us, span_us, STEP_US, spoken, on.reform(Action::Seek)),
-        forks.into_iter().map(|at| mark("mark-fork", at, None)).collect(),
-    )
+    let spoken =
+        if view.epoch_us().is_some() { view.time(shown_us) } else { value_text(shown_us, view.end_us) };
+    let step_us =
+        if range.span_us < view.scale_us() { (range.span_us / 1_000).clamp(1, STEP_US) } else { STEP_US };
+    let on_seek = on.reform(move |offset_us| Action::Seek(range.start_us + offset_us));
+    let forks = forks(&view.branches, view.branch, range.span_us);
+    let is_visible = view.replay.is_none() || range.contains(shown_us);
+    html! {
+        <Hover class={if is_visible { "course" } else { "course without-thumb" }} text={values}
+            on_wheel={view.replay.as_ref().map(|_| on.reform(on_wheel))}>
+            <canvas class="course-canvas" ref={chart} role="img" aria-label={label} data-testid="chart"></canvas>
+            { slider("scrubber", shown_us.saturating_sub(range.start_us), range.span_us, step_us, spoken, on_seek) }
+            <span class="course-marks" aria-hidden="true">
+                { for forks.into_iter().map(|at| mark("mark-fork", at, None)) }
+                { view.replay.as_ref().map(|recorded| incident_marks(&recorded.incidents, range)) }
+            </span>
+        </Hover>
+    }
 }
 
 /// Describes the propagation of the latest write.

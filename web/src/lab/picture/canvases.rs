@@ -2,8 +2,9 @@
 //! last report.
 
 use crate::draw::scene::{Hit, Scene};
+use crate::draw::sequence_diagram::{Clock, Diagram};
 use crate::draw::views::{Form, ViewKind};
-use crate::draw::{figure::Figure, labels, layout::Point, painter::Painter, sequence_diagram::Diagram};
+use crate::draw::{figure::Figure, labels, layout::Point, painter::Painter};
 use crate::lab::model::state::View;
 use crate::lab::picture::chart::{self, Chart};
 use crate::lab::picture::theory_line::TheoryLine;
@@ -200,6 +201,7 @@ impl Canvases {
         });
         Diagram {
             window_us: view.window_us,
+            clock: view.epoch_us().map_or(Clock::Reads, Clock::TimeOfDay),
             selected: self.lanes.iter().position(|lane| Some(*lane) == view.selected),
             looked: view.message_line.as_ref().map(|line| line.flight.id),
             size: self.painters[0].size(),
@@ -225,17 +227,10 @@ impl Canvases {
         }
         let (width, height) = self.chart_painter.size();
         let chart = Chart {
-            series: &view.series,
             names: &self.names,
-            now_us: view.now_us,
-            part_now: (view.now_us >= view.end_us && view.spread.up > 0)
-                .then(|| view.spread.informed as f32 / view.spread.up as f32),
-            span_us: view.scale_us(),
-            since_us: view.spread.since_us,
-            theory: paint_options.theory.map(|line| line.points.as_slice()),
-            band: paint_options.band,
             width,
             height,
+            ..Chart::of(view, paint_options.theory, paint_options.band)
         };
         self.chart_painter.paint(chart::layers(&chart), paint_options.is_dark);
     }

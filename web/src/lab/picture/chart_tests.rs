@@ -22,7 +22,9 @@ fn chart(series: &Series, now_ms: u64) -> Chart<'_> {
         names: &[],
         now_us: now_ms * 1_000,
         part_now: None,
-        span_us: 3_000_000,
+        range: TimeRange { start_us: 0, span_us: 3_000_000 },
+        epoch_us: None,
+        incidents: &[],
         since_us: None,
         theory: None,
         band: None,
@@ -68,7 +70,7 @@ fn shapes_stay_on_canvas() {
                 theory: Some(&theory),
                 width,
                 height,
-                span_us: (now_ms * 1_000).max(5_000_000),
+                range: TimeRange { start_us: 0, span_us: (now_ms * 1_000).max(5_000_000) },
                 ..chart(&series, now_ms)
             };
             for layer in layers(&chart) {
@@ -111,12 +113,28 @@ fn operations_are_labelled_if_they_fit() {
 }
 
 #[test]
-fn ticks_are_round() {
-    assert_eq!(
-        [1.0, 150_000.0, 400_000.0, 3_000_000.0].map(tick_step_us),
-        [100_000, 200_000, 500_000, 5_000_000]
-    );
-    assert_eq!((moment(1_500_000, 500_000), moment(2_000_000, 1_000_000)), ("1.5 s".into(), "2 s".into()));
+fn zoomed_chart_shows_only_its_range() {
+    let series = series(&[(0, 0), (900, 5), (1_500, 10), (3_000, 0)], &[(500, Operation::Heal)]);
+    let range = TimeRange { start_us: 1_000_000, span_us: 1_000_000 };
+    let layers = layers(&Chart { range, part_now: Some(0.0), ..chart(&series, 3_000) });
+    let line = path(&layers, Color::Fresh).expect("the line is drawn");
+    assert_eq!((line[0], line.last()), (Point::new(LEFT, 120.0), Some(&Point::new(640.0 - EDGE, TOP))));
+    assert_eq!(words(&layers), ["1.0 s", "1.2 s", "1.4 s", "1.6 s", "1.8 s", "0%", "100%"]);
+}
+
+#[test]
+fn tooltip_shows_values_and_nearby_incidents() {
+    let series = series(&[(0, 0), (1_000, 5), (2_000, 10)], &[]);
+    let incidents = [Incident { at_us: 1_510_000, is_critical: true, text: "n3 down".into() }];
+    let theory = [(0, 0.1), (400_000, 0.6)];
+    let chart = Chart {
+        since_us: Some(1_000_000),
+        theory: Some(&theory),
+        incidents: &incidents,
+        ..chart(&series, 2_000)
+    };
+    assert_eq!(chart.values_at(0.5), "1.500 s\nHave the write: 5 of 10\nTheory: 60%\nn3 down");
+    assert_eq!(chart.values_at(1.0), "3.000 s\nTheory: 60%", "this time has not been simulated");
 }
 
 #[test]

@@ -121,8 +121,9 @@ fn membership_view_replaces_actual_states() {
 fn partition_marks_appear_only_when_partitioned() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
-    let marks = |frame: &Frame| {
-        partitions::layers(&layout, frame).into_iter().filter(|layer| layer.color == Color::Down).count()
+    let marks = |frame: &Frame| -> usize {
+        let lines = |shapes| if let Shapes::Lines(lines) = shapes { lines.len() } else { 0 };
+        partitions::layers(&layout, frame).into_iter().map(|layer| lines(layer.shapes)).sum()
     };
     assert_eq!(marks(&frame), 0);
     frame.groups = vec![0, 0, 1, 1];

@@ -48,6 +48,7 @@ pub fn path_legend(paths: PathSymbols) -> Option<Html> {
         (paths.cut, Symbol::Arrow(Color::Down, Ink::Dashed(1.5)), "blocked in the arrow's direction"),
         (paths.slow, Symbol::Line(Color::Suspect, Ink::Dashed(1.5)), "slow path"),
         (paths.parts, Symbol::Circle(Color::Down, Ink::Dashed(1.25)), "partitioned"),
+        (paths.border, Symbol::Line(Color::Down, Ink::Stroke(3.0)), "network partition"),
     ];
     (paths != PathSymbols::default()).then(|| symbols::legend("lab-legend path-legend", &entries))
 }

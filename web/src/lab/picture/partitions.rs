@@ -50,7 +50,7 @@ fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
         .collect()
 }
 
-/// Draws a bracket around each group of nodes that a network partition has formed.
+/// Draws a line between the groups of nodes that a network partition has formed.
 fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if layout.shape != Shape::Ring {
         return parted(layout, groups);
@@ -59,15 +59,8 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if arcs.len() < 2 {
         return Vec::new();
     }
-    let gap = (4.0 / layout.radius).min(0.02);
-    let arcs: Vec<(f32, f32)> = arcs.iter().map(|(start, end, _)| (start + gap, end - gap)).collect();
-    // Draw the brackets far enough from the ring to clear the node labels.
-    let radius = layout.radius + layout.node_radius + 33.0;
-    let border = |angle: f32, out: f32| layout.center.beside(angle, out);
-    let (inner, outer) = (layout.radius * 0.2, layout.radius + layout.node_radius + 35.0);
-    let borders = arcs.iter().map(|(start, _)| (border(start - gap, inner), border(start - gap, outer)));
-    vec![
-        layer(Color::Down, 0.9, Ink::Stroke(3.0), Shapes::Arcs(layout.center, radius, arcs.clone())),
-        layer(Color::Down, 0.7, Ink::Dashed(1.5), Shapes::Lines(borders.collect())),
-    ]
+    // Extend each line beyond the node labels.
+    let length = layout.radius + layout.node_radius + 35.0;
+    let borders = arcs.iter().map(|(start, ..)| (layout.center, layout.center.beside(*start, length)));
+    vec![layer(Color::Down, 1.0, Ink::Stroke(3.0), Shapes::Lines(borders.collect()))]
 }

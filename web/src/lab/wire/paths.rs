@@ -37,12 +37,14 @@ pub struct PathSymbols {
     /// Whether the cluster diagram draws circles around nodes to show that a network partition has separated
     /// them.
     pub parts: bool,
+    /// Whether the cluster diagram draws a network partition as a line through the ring.
+    pub border: bool,
 }
 
 impl PathSymbols {
     pub fn of(paths: &[Path]) -> Self {
         let slow = paths.iter().filter(|path| path.state == PathState::Slow).count();
-        Self { cut: paths.len() > slow, slow: slow > 0, parts: false }
+        Self { cut: paths.len() > slow, slow: slow > 0, ..Self::default() }
     }
 }
 

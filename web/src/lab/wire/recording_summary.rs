@@ -1,6 +1,7 @@
 //! The summary of a recording, which the worker sends after opening a file.
 
-use rumormill_core::NodeId;
+use crate::format::{seconds, time_of_day};
+use rumormill_core::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// A summary of a recording for the UI.
@@ -9,8 +10,8 @@ pub struct RecordingSummary {
     pub name: String,
     /// A description of what was recorded, such as "the Lab, 50 nodes, seed 42"; empty if the file has none.
     pub of: String,
-    /// The playback position at which the recording is first shown, in microseconds. For a long recording of
-    /// real nodes, it is just before the last write.
+    /// The playback position at which the recording is first shown, in microseconds. It is the time of the
+    /// latest incident. Without incidents, it is just before the last write, or else the start.
     pub opens_us: u64,
     pub names: Vec<NodeId>,
     /// The number of nodes that contributed trace events to the recording, as opposed to only being mentioned
@@ -31,4 +32,31 @@ pub struct RecordingSummary {
     pub is_live: bool,
     /// One sentence for each kind of missing or unreadable data.
     pub gaps: Vec<String>,
+    /// The latest incidents, oldest first.
+    pub incidents: Vec<Incident>,
+}
+
+/// The start of a failure in a recording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Incident {
+    pub at_us: u64,
+    /// Whether a node or a service instance is down, as opposed to suspected or degraded.
+    pub is_critical: bool,
+    pub text: String,
+}
+
+impl RecordingSummary {
+    /// Formats a time of this recording.
+    pub fn time(&self, at_us: u64) -> String {
+        format_time(self.first_us, at_us)
+    }
+}
+
+/// Formats `at_us` as a time of day if `epoch_us`, the Unix time of time 0, is known. Otherwise, formats it as
+/// seconds since the start.
+pub fn format_time(epoch_us: Option<u64>, at_us: u64) -> String {
+    match epoch_us {
+        Some(epoch_us) => time_of_day(Instant::from_micros(epoch_us.saturating_add(at_us))),
+        None => seconds(at_us),
+    }
 }
