@@ -8,6 +8,7 @@
 pub mod http;
 pub mod cluster;
 mod extension;
+mod facts;
 pub mod history;
 pub mod incidents;
 mod instances;
@@ -25,6 +26,9 @@ pub use cluster::{ClusterView, DnsView, OwnerList};
 pub use extension::{
     CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedStatus, ProblemExtension, StatusExtension,
 };
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use facts::ArrivalRequest;
+pub use facts::FactList;
 pub use http::{
     CodeBody, CodeView, CounterBody, CounterView, DeleteView, DiskView, JoinBody, JoiningView, MemberEvent,
     MemberList, MemberView, MinuteList, MinuteView, Problem, Protection, RepairView, ReportView, RevokeBody,

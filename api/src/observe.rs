@@ -264,7 +264,8 @@ pub struct Gone {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum PeerQuery {
-    /// Returns the member list, like `GET members`.
+    /// Returns the member list, like `GET members`. From version 0.2.0 on, the field `status` contains the
+    /// response of `GET status`.
     Members,
     /// Returns all known services, like `GET services`.
     Services,

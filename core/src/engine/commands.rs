@@ -70,6 +70,12 @@ impl Engine<Store> {
         deleted.unwrap_or_else(|never| match never {})
     }
 
+    /// Starts to record [facts](crate::store::Fact), and keeps the latest `capacity` of them. Read them with
+    /// [`Store::facts_after`].
+    pub fn record_facts(&mut self, capacity: usize, now: Instant) {
+        self.state.record_facts(capacity, now);
+    }
+
     /// Passes the current wall-clock time to the engine.
     ///
     /// Subsequent writes are timestamped with it. Timers keep using the monotonic `now`, so setting the

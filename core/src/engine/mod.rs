@@ -650,6 +650,7 @@ impl<S: State> Engine<S> {
     }
 
     fn emit_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {
+        self.state.on_changed(from);
         for Change { key, kind } in changes {
             self.emit(Event::Changed { key, kind, from: from.cloned() });
         }

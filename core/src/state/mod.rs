@@ -10,7 +10,7 @@ pub mod text;
 pub mod version;
 
 use crate::hash::StateHash;
-use crate::id::{Generation, Writer};
+use crate::id::{Generation, NodeId, Writer};
 use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -262,6 +262,11 @@ pub trait State: Sized {
     /// Called with the digest of a peer, or with `None` if the peer's state equals this one.
     fn on_compared(&mut self, theirs: Option<&Self::Digest>) {
         let _ = theirs;
+    }
+
+    /// Called after a merge with the peer that sent the delta, and after a local write or an expiry with `None`.
+    fn on_changed(&mut self, from: Option<&NodeId>) {
+        let _ = from;
     }
 
     /// Returns `true` if local writes may be broadcast. Otherwise they spread only through anti-entropy

@@ -217,6 +217,12 @@ impl Seen {
         rest
     }
 
+    /// Returns the sequence numbers that have been seen in every key range and are not in `other`.
+    pub(super) fn everywhere_without(&self, other: &Runs) -> Runs {
+        let first = self.all.without(other);
+        self.from.iter().fold(first, |common, (_, runs)| common.without(&common.without(runs)))
+    }
+
     /// Returns `true` if `self` and `there` contain the same sequence numbers for the keys from `start`
     /// onwards. `there` must already be restricted to those keys.
     pub(super) fn is_same(&self, there: &Self, start: &str) -> bool {
@@ -251,6 +257,8 @@ pub(super) struct Context {
     hash: u64,
     /// The total number of writes seen.
     count: u64,
+    /// The writers that `record` has updated since `pop_updated` returned them, if updates are tracked.
+    updated: Option<Vec<u32>>,
 }
 
 /// The state that this replica keeps for one writer, that is, for one start of one node.
@@ -360,6 +368,11 @@ impl Context {
     /// write count. Returns `true` if a sync request has omitted this writer since the previous call for
     /// `id`.
     pub(super) fn record(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut Seen)) -> bool {
+        if let Some(updated) = &mut self.updated
+            && updated.last() != Some(&id)
+        {
+            updated.push(id);
+        }
         let known = &mut self.writers[id as usize];
         known.seen_at = now;
         let was_left_out = core::mem::take(&mut known.is_left_out);
@@ -369,6 +382,16 @@ impl Context {
         self.hash ^= known.hash();
         self.count += known.seen.count();
         was_left_out
+    }
+
+    /// Starts to track which writers `record` updates. All known writers count as updated.
+    pub(super) fn track_updates(&mut self) {
+        self.updated = Some((0..self.len()).collect());
+    }
+
+    /// Returns the local index of a writer that has been updated, and stops listing it.
+    pub(super) fn pop_updated(&mut self) -> Option<u32> {
+        self.updated.as_mut()?.pop()
     }
 
     /// Records that the tombstone `dot` has been purged from this store. Unlike `note_purged`, this also

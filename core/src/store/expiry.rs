@@ -15,7 +15,7 @@
 
 use super::entry_key::Place;
 use super::write::{Content, Dot, Write};
-use super::{Store, counter};
+use super::{ChangeCause, Store, counter};
 use crate::state::Change;
 use crate::time::Instant;
 use alloc::collections::BTreeSet;
@@ -72,7 +72,7 @@ impl Store {
         let (place, write) = self.find(dot)?;
         let content = Content::Deleted;
         let ends = self.forgotten_at(&content);
-        let change = self.change(&place, &[dot], Vec::new());
+        let change = self.change_by(&place, &[dot], Vec::new(), (ChangeCause::Expiry, None));
         self.change(&place, &[], Vec::from([Write { ends, content, ..write }]));
         self.see_passed();
         change

@@ -13,8 +13,8 @@
 //! modules in this order: `runs` and `context` (the causal context), `entry_key` and `write` (entry keys and
 //! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
 //! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
-//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `read` and
-//! `save`.
+//! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `read`,
+//! `save` and `facts`.
 //!
 //! The tests check these invariants after every step:
 //!
@@ -43,6 +43,7 @@ mod deficit;
 mod edit;
 mod counter;
 mod expiry;
+mod facts;
 mod unconfirmed;
 mod limits;
 mod memory;
@@ -56,6 +57,7 @@ pub use delta::{Delta, Question, RESERVED_PREFIX};
 pub use edit::WriteError;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use entry_key::Place;
+pub use facts::{ChangeCause, Fact, FactRecord};
 pub use limits::Limits;
 pub use read::{Entry, Reading};
 #[cfg_attr(not(semver_checks), doc(hidden))]
@@ -73,12 +75,14 @@ use crate::id::{Generation, NodeId, Writer};
 use crate::state::hlc::Hlc;
 use crate::state::{self, Batch, Change, Comparison, DecodeError, InvalidDelta, Part, State, Version};
 use crate::time::{Duration, Instant};
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use context::Context;
 use deficit::Deficit;
 use entries::Entries;
+use facts::Ledger;
 use memory::Memory;
 use repair::Repair;
 use rumors::Rumors;
@@ -156,6 +160,8 @@ pub struct Store {
     deficit: Deficit,
     unsaved: Unsaved,
     doubt: Unconfirmed,
+    /// The recent facts, if they are recorded.
+    ledger: Option<Box<Ledger>>,
 }
 
 /// Cached totals of one counter or set. Each set element and each writer's counter subtotal is a separate
@@ -219,6 +225,7 @@ impl Store {
             deficit: Deficit::default(),
             unsaved: Unsaved::default(),
             doubt,
+            ledger: None,
         }
     }
 
@@ -277,6 +284,18 @@ impl Store {
     /// `more`. No write may be in both lists. Every addition or removal of a stored write goes through this
     /// function.
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
+        let cause = facts::cause_of(&more);
+        self.change_by(place, gone, more, cause)
+    }
+
+    /// Like `change`, with the cause that the facts report.
+    fn change_by(
+        &mut self,
+        place: &Place,
+        gone: &[Dot],
+        more: Vec<Write>,
+        cause: (ChangeCause, Option<Dot>),
+    ) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
         let kind = place.kind();
@@ -284,7 +303,9 @@ impl Store {
         let (removed, before, after) = self.entries.replace(place, gone, more, visible);
         removed.iter().for_each(|write| self.forget_write(place, write));
         self.count(place, before, after);
-        (before != after).then(|| Change { key: Key::stored(place.key()), kind })
+        let change = (before != after).then(|| Change { key: Key::stored(place.key()), kind })?;
+        self.record_change(&change, cause);
+        Some(change)
     }
 
     /// Filters the received writes in `came`, keeping those that may be stored under the entry key `place`.
@@ -456,6 +477,10 @@ impl State for Store {
 
     fn on_compared(&mut self, theirs: Option<&Question>) {
         self.confirm_own(theirs);
+    }
+
+    fn on_changed(&mut self, from: Option<&NodeId>) {
+        self.attribute_facts(from);
     }
 
     fn last_write(&self) -> Option<(Generation, u32)> {

@@ -10,7 +10,7 @@ use super::config;
 use super::keys;
 use super::problem::{Body, Failure, Named, QueryString, problem};
 use super::server::Admission;
-use super::{cluster, sse};
+use super::{cluster, peers, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};
 use crate::trust::{InvalidTokenId, TokenId};
@@ -24,7 +24,7 @@ use rumormill_api::{
     CodeBody, CodeView, ExtendedStatus, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem,
     RevokeBody, StatusView, WatchEvent, exact,
 };
-use rumormill_core::{NodeId, TraceRecord};
+use rumormill_core::NodeId;
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
@@ -36,6 +36,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(status))
         .routes(routes!(members))
         .routes(routes!(forget))
+        .routes(routes!(leave_member))
         .merge(super::services::router())
         .merge(super::prometheus::router())
         .merge(keys::router())
@@ -46,7 +47,7 @@ pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
         .routes(routes!(join))
         .routes(routes!(leave))
         .routes(routes!(super::readiness::accept_loss))
-        .routes(routes!(trace))
+        .merge(super::trace::router())
         .routes(routes!(minutes))
         .routes(routes!(incidents))
         .routes(routes!(make_code))
@@ -86,11 +87,35 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
     (status = 409, description = "The member is not down", body = Problem),
 ))]
 async fn forget(State(node): State<NodeHandle>, Named(member): Named) -> Result<Json<MemberList>, Failure> {
-    let member = NodeId::new(&member).map_err(|error| {
-        problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string())
-    })?;
-    node.forget(&member).await?;
+    node.forget(&member_name(&member)?).await?;
     members(State(node)).await
+}
+
+/// Makes a member leave the cluster gracefully.
+///
+/// This node forwards the request to the member, where it has the same effect as `POST leave`.
+#[utoipa::path(post, path = "/members/{node}/leave", tag = "cluster", params(
+    ("node" = String, Path, description = "The member's name"),
+), responses(
+    (status = 200, description = "The member's status after it has left", body = StatusView),
+    (status = 502, description = "The member is unknown, cannot be reached, or rejected the request", body = Problem),
+))]
+async fn leave_member(
+    State(node): State<NodeHandle>,
+    Named(member): Named,
+) -> Result<Json<ExtendedStatus>, Failure> {
+    let member = member_name(&member)?;
+    if member == *node.id() {
+        return leave(State(node)).await;
+    }
+    let left = peers::leave(&node, &member).await;
+    left.map(Json)
+        .map_err(|why| problem(StatusCode::BAD_GATEWAY, "member-failed", "Member request failed", why))
+}
+
+fn member_name(text: &str) -> Result<NodeId, Failure> {
+    NodeId::new(text)
+        .map_err(|error| problem(StatusCode::BAD_REQUEST, "invalid-path", "Invalid path", error.to_string()))
 }
 
 /// Lists the periods in which this node saw a member not alive or a service not up.
@@ -235,29 +260,4 @@ async fn join(
 async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     node.leave().await?;
     status(State(node)).await
-}
-
-/// The query parameters of the trace route.
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-struct TraceQuery {
-    /// Return only events after this time, in microseconds on the node's clock.
-    after_us: Option<u64>,
-}
-
-/// Returns the node's recent events, oldest first.
-///
-/// Individual messages are traced only while an observer is connected, for ten seconds after a request to
-/// this route, or while the log level is `debug`.
-#[utoipa::path(get, path = "/trace", tag = "cluster", params(TraceQuery), responses(
-    (status = 200, description = "Trace records, in the format that observers and the simulator use", body = Vec<Object>),
-))]
-async fn trace(
-    State(node): State<NodeHandle>,
-    QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
-) -> Result<Json<Vec<TraceRecord>>, Failure> {
-    let mut records = node.trace().await?;
-    records.retain(|record| after_us.is_none_or(|after_us| record.at.as_micros() > after_us));
-    Ok(Json(records))
 }

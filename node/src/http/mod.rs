@@ -35,6 +35,7 @@ mod requests;
 mod room;
 mod server;
 mod services;
+mod trace;
 mod upgrade;
 
 pub use keys::PAGE_MAX;

@@ -7,9 +7,9 @@
 use super::authentication::Authenticator;
 use super::authorization::{Permissions, forbidden, needed_by};
 use super::keys::stored;
-use super::peers;
 use super::problem::{Failure, problem};
 use super::upgrade::{Socket, close, upgrade};
+use super::{peers, trace};
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::net::address::{OBSERVE_PATH, is_loopback};
 use crate::observability::events::Subscription;
@@ -24,9 +24,10 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage, TimedRequest};
-use rumormill_api::{Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
+use rumormill_api::{ArrivalRequest, FactList, Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
 use rumormill_core::store::{Key, VALUE_BYTES_MAX};
 use rumormill_core::{Address, CloseCode, Kind, NodeId, TraceRecord};
+use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -164,6 +165,8 @@ struct Observer {
     permissions: Permissions,
     subscription: Arc<Subscription>,
     trace: broadcast::Receiver<TraceRecord>,
+    /// The number of the store's facts that precede those still to be sent.
+    fact_count: u64,
     /// The member list as last sent to the observer.
     members: BTreeMap<NodeId, MemberView>,
     /// Whether a member has appeared or changed since failover tokens were last sent.
@@ -193,10 +196,10 @@ impl Observer {
         authenticator: Authenticator,
         permissions: Permissions,
     ) -> Result<Self, Stopped> {
-        let (subscription, trace) = node
+        let ((subscription, trace), fact_count) = node
             .call(|driver| {
                 let now = driver.now();
-                driver.listener.observe(&mut driver.engine, now)
+                (driver.listener.observe(&mut driver.engine, now), driver.engine.state().fact_count())
             })
             .await?;
         Ok(Self {
@@ -206,6 +209,7 @@ impl Observer {
             permissions,
             subscription,
             trace,
+            fact_count,
             members: BTreeMap::new(),
             has_new: false,
             passed: BTreeSet::new(),
@@ -240,6 +244,7 @@ impl Observer {
                     self.update().await?;
                     self.send_failover_tokens().await?;
                     self.send_trace().await?;
+                    self.send_facts().await?;
                 }
                 _ = ping.tick() => {
                     // A pong may have arrived while a long update was being sent.
@@ -372,6 +377,23 @@ impl Observer {
         }
     }
 
+    /// Sends the new facts in a `trace` message without records, because released observers reject unknown
+    /// messages but ignore unknown fields.
+    async fn send_facts(&mut self) -> Result<(), CloseReason> {
+        #[derive(Serialize)]
+        #[serde(rename_all = "kebab-case")]
+        enum FactMessage {
+            Trace { facts: FactList, records: [(); 0], dropped: u64 },
+        }
+        let next = trace::facts_after(&self.node, self.fact_count).await;
+        let (facts, count) = next.map_err(|Stopped| CloseReason::NodeStops)?;
+        self.fact_count = count;
+        if facts.records.is_empty() {
+            return Ok(());
+        }
+        self.send(encode(&FactMessage::Trace { facts, records: [], dropped: 0 })).await
+    }
+
     async fn receive(
         &mut self,
         message: Option<Result<Message, tokio_tungstenite::tungstenite::Error>>,
@@ -392,9 +414,7 @@ impl Observer {
                         Command::Query { .. } | Command::Configure { .. }
                             if self.queries.len() >= QUERIES_MAX =>
                         {
-                            Reply::Refused(format!(
-                                "{QUERIES_MAX} queries to other members are already in progress; retry later"
-                            ))
+                            too_many_queries()
                         }
                         Command::Query { at, query } => {
                             let node = self.node.clone();
@@ -411,9 +431,14 @@ impl Observer {
                         }
                         ask => answer(&self.node.clone(), ask, ttl_ms.map(Duration::from_millis)).await,
                     };
+                    // An observer that has the response to a write also knows the write's identity.
+                    self.send_facts().await?;
                     self.send_message(&ServerMessage::Answer { id, reply }).await
                 }
-                Err(error) => self.refuse(&text, &error).await,
+                Err(error) => match serde_json::from_str(&text) {
+                    Ok(request) => self.query_arrival(request).await,
+                    Err(_) => self.refuse(&text, &error).await,
+                },
             },
             Some(Ok(Message::Binary(_)) | Err(tokio_tungstenite::tungstenite::Error::Capacity(_))) => {
                 Err(CloseReason::BadRequest)
@@ -421,6 +446,15 @@ impl Observer {
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(()),
             Some(Ok(Message::Close(_)) | Err(_)) | None => Err(CloseReason::Gone),
         }
+    }
+
+    async fn query_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
+        let (id, node) = (request.id, self.node.clone());
+        if self.queries.len() >= QUERIES_MAX {
+            return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
+        }
+        self.queries.spawn(async move { (id, peers::applied(&node, request, Role::Read).await) });
+        Ok(())
     }
 
     /// Replies with an error to a malformed request that has an ID, and otherwise closes the connection.
@@ -449,6 +483,10 @@ impl Observer {
             Err(_) => Err(CloseReason::Slow),
         }
     }
+}
+
+fn too_many_queries() -> Reply {
+    Reply::Refused(format!("{QUERIES_MAX} queries to other members are already in progress; retry later"))
 }
 
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.
@@ -487,7 +525,7 @@ fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError>
     })
 }
 
-fn encode(notice: &ServerMessage) -> Message {
+fn encode(notice: &impl Serialize) -> Message {
     let text = Bytes::from(serde_json::to_vec(notice).expect("a server message always encodes"));
     Message::Text(Utf8Bytes::try_from(text).expect("JSON is UTF-8"))
 }

@@ -5,17 +5,18 @@
 //! keys, which are parsed here first.
 
 use super::config;
+use super::trace::{self, FactQuery};
 use crate::client::{Client, ClientError, query_value};
 use crate::handle::{NodeHandle, Stopped};
 use crate::observability::trace::is_routine;
 use crate::runtime::clock::is_of_generation;
-use hyper::Method;
+use hyper::{Method, StatusCode};
 use rumormill_api::exact::Reply;
 use rumormill_api::{
-    ArrivalView, IncidentList, InstanceList, MemberList, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX,
-    Role, SeenView, StatusView, exact,
+    ArrivalRequest, ArrivalView, Extended, ExtendedStatus, FactList, IncidentList, InstanceList, MemberList,
+    MemberView, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Role, SeenView, StatusView, exact,
 };
-use rumormill_core::store::Key;
+use rumormill_core::store::{Fact, Key};
 use rumormill_core::{Event, Generation, Kind, NodeId, TraceEvent, TraceRecord, Writer};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -54,6 +55,58 @@ pub(super) async fn configure(
     shown(tuned.await.map(Value::Object))
 }
 
+/// Reports when, and from which peer, a member applied a write.
+pub(super) async fn applied(node: &NodeHandle, request: ArrivalRequest, role: Role) -> Reply {
+    let ArrivalRequest { at, writer, sequence, .. } = request;
+    let found = async {
+        if at == *node.id() {
+            let query =
+                FactQuery { after_us: None, writer: Some(writer.to_string()), sequence: Some(sequence) };
+            let facts = trace::matching(node, query).await.map_err(|error| error.to_string())?;
+            return Ok((facts, ClockRead { ahead_us: Some(0), within_us: 0 }));
+        }
+        let client = client(node, &at, role).await?;
+        let query = format!("writer={}&sequence={sequence}", query_value(&writer.to_string()));
+        let facts = facts_of(&client, &at, &query).await?;
+        let facts = facts.ok_or_else(|| format!("the version of {at} does not record applied writes"))?;
+        Ok((facts, in_time(&at, async { Ok(clock(node, &client).await) }).await??))
+    };
+    shown(found.await.map(|(facts, ClockRead { ahead_us, within_us })| {
+        let first = facts.records.into_iter().next();
+        let at_us = first.as_ref().map(|record| record.at.as_micros());
+        let from = first.and_then(|record| match record.fact {
+            Fact::Applied { from, .. } | Fact::Changed { from, .. } => from,
+            _ => None,
+        });
+        json(&ArrivalView { at_us, from, ahead_us, within_us })
+    }))
+}
+
+/// Makes the member `at` leave the cluster. The server's request timeout limits the wait.
+pub(super) async fn leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
+    let client = client(node, at, Role::Admin).await?;
+    client.send(Method::POST, "leave", None::<&()>).await.map_err(|error| error.to_string())
+}
+
+/// The reply to [`PeerQuery::Members`]. Released nodes send only the members.
+#[derive(Serialize)]
+struct MembersReply {
+    members: Vec<MemberView>,
+    status: ExtendedStatus,
+}
+
+/// The field that the replies to [`PeerQuery::Past`] and [`PeerQuery::Recent`] have in addition to a
+/// [`PastView`].
+#[derive(Serialize)]
+struct PastExtension {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    facts: Option<FactList>,
+}
+
+fn past(view: PastView, facts: Option<FactList>) -> Value {
+    json(&Extended::new(view, PastExtension { facts }))
+}
+
 fn shown(value: Result<Value, String>) -> Reply {
     value.map_or_else(Reply::Refused, |value| Reply::Shown(value.into()))
 }
@@ -61,7 +114,10 @@ fn shown(value: Result<Value, String>) -> Reply {
 async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
     let stopped = |error: Stopped| error.to_string();
     Ok(match query {
-        PeerQuery::Members => json(&MemberList { members: node.members().await.map_err(stopped)? }),
+        PeerQuery::Members => json(&MembersReply {
+            members: node.members().await.map_err(stopped)?,
+            status: node.extended_status().await.map_err(stopped)?,
+        }),
         PeerQuery::Services => {
             json(&InstanceList::new(node.catalog().await.map_err(stopped)?.instances.clone()))
         }
@@ -83,19 +139,20 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         }
         PeerQuery::Recent { after_us } => {
             let records = newest(node.trace().await.map_err(stopped)?, after_us, |_| true);
-            json(&PastView { members: Vec::new(), records, ahead_us: Some(0), within_us: 0 })
+            let facts = trace::facts_since(node, after_us).await.map_err(stopped)?;
+            past(PastView { members: Vec::new(), records, ahead_us: Some(0), within_us: 0 }, Some(facts))
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
             let entries = node.call(move |driver| crate::runtime::convert::entries_of(&driver.engine, &key));
             json(&versions(entries.await.map_err(stopped)?))
         }
-        PeerQuery::Past => json(&PastView {
-            members: node.members().await.map_err(stopped)?,
-            records: node.trace().await.map_err(stopped)?,
-            ahead_us: Some(0),
-            within_us: 0,
-        }),
+        PeerQuery::Past => {
+            let members = node.members().await.map_err(stopped)?;
+            let records = node.trace().await.map_err(stopped)?;
+            let facts = trace::facts_since(node, 0).await.map_err(stopped)?;
+            past(PastView { members, records, ahead_us: Some(0), within_us: 0 }, Some(facts))
+        }
         PeerQuery::Arrival { key, after_us } => {
             let records = node.trace().await.map_err(stopped)?;
             // The observer knows this node's clock only approximately, so assume that it means the latest
@@ -109,7 +166,10 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
 async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role) -> Result<Value, String> {
     let client = client(node, at, role).await?;
     match query {
-        PeerQuery::Members => Ok(json(&in_time(at, client.get::<MemberList>("members")).await?)),
+        PeerQuery::Members => {
+            let MemberList { members } = in_time(at, client.get("members")).await?;
+            Ok(json(&MembersReply { members, status: in_time(at, client.get("status")).await? }))
+        }
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<InstanceList>("services")).await?)),
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
         PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
@@ -125,7 +185,8 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
             let ClockRead { ahead_us, within_us } =
                 in_time(at, async { Ok(clock(node, &client).await) }).await??;
             let records = newest(trace_of(&client, at, after_us).await?, after_us, |_| true);
-            Ok(json(&PastView { members: Vec::new(), records, ahead_us, within_us }))
+            let facts = facts_of(&client, at, &format!("after_us={after_us}")).await?;
+            Ok(past(PastView { members: Vec::new(), records, ahead_us, within_us }, facts))
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
@@ -140,7 +201,7 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
             let MemberList { members } = in_time(at, client.get("members")).await?;
             let records = in_time(at, client.get("trace")).await?;
             let ClockRead { ahead_us, within_us } = clock;
-            Ok(json(&PastView { members, records, ahead_us, within_us }))
+            Ok(past(PastView { members, records, ahead_us, within_us }, facts_of(&client, at, "").await?))
         }
         PeerQuery::Arrival { key, after_us } => {
             let clock = in_time(at, async { Ok(clock(node, &client).await) }).await??;
@@ -296,6 +357,17 @@ async fn in_time<T>(at: &NodeId, asked: impl Future<Output = Result<T, ClientErr
 /// whole trace.
 async fn trace_of(client: &Client, at: &NodeId, after_us: u64) -> Result<Vec<TraceRecord>, String> {
     in_time(at, client.get(&format!("trace?after_us={after_us}"))).await
+}
+
+/// Fetches a member's facts that match a URL query. Returns `None` if its version does not record facts.
+async fn facts_of(client: &Client, at: &NodeId, query: &str) -> Result<Option<FactList>, String> {
+    in_time(at, async {
+        match client.get(&format!("trace/facts?{query}")).await {
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
+            facts => facts.map(Some),
+        }
+    })
+    .await
 }
 
 /// Parses a key from an observer.

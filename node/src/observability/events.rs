@@ -31,6 +31,9 @@ pub const OBSERVED_MAX: usize = 4_096;
 /// the full state. On a busy node this covers a few seconds, and it takes about 250 KB.
 pub const CHANGES_MAX: usize = 4_096;
 
+/// Number of facts that the store retains. A write causes about two, and each takes about 100 bytes.
+const FACTS_MAX: usize = 4_096;
+
 /// Interval between status requests to other members while the node is observed.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -368,6 +371,7 @@ impl Events {
 
 impl Listener<Store> for Events {
     fn on_start(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        engine.record_facts(FACTS_MAX, now);
         for instance in self.disk.iter().flat_map(|disk| disk.restored.iter()) {
             if let Err(error) = engine.register(instance.clone(), now) {
                 tracing::error!(node = %self.node, id = instance.id, "failed to restore a service instance: {error}");

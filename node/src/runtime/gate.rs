@@ -69,7 +69,7 @@ const RULES: [Rule; 5] = [
             "GET /api/v1/seen/{node}/{generation}", "GET /api/v1/dns", "GET /api/v1/config",
             "PATCH /api/v1/config", "POST /api/v1/join", "POST /api/v1/leave", "GET /api/v1/trace",
             "GET /api/v1/minutes", "GET /api/v1/incidents", "POST /api/v1/codes", "POST /api/v1/revocations",
-            "POST /api/v1/sync/accept-loss",
+            "POST /api/v1/sync/accept-loss", "GET /api/v1/trace/facts", "POST /api/v1/members/{node}/leave",
         ],
         commands: &[
             "members", "keys", "get", "set", "incr", "service", "keyring", "revoke", "forget", "report", "leave",

@@ -1,12 +1,15 @@
-use crate::support::{Client, LIMIT, all_read, cluster, metric, node, until};
+use crate::support::{Client, LIMIT, all_read, cluster, metric, node, request, until};
 use rumormill_api::{
-    Command, EntryView, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, Reply, Request, ServerMessage,
+    ArrivalRequest, ArrivalView, Command, EntryView, FactList, OBSERVE_SUBPROTOCOL, PastView, PeerQuery,
+    Reply, Request, ServerMessage,
 };
+use rumormill_core::store::{ChangeCause, Fact};
 use rumormill_core::{Cause, Event, Kind, NodeId, Status, TraceEvent, TraceRecord};
 use rumormill_node::NodeHandle;
 use rumormill_node::events::OBSERVED_MAX;
 use serde_json::{Map, json};
 use std::collections::VecDeque;
+use std::time::Duration;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
@@ -443,4 +446,115 @@ async fn trace_request_enables_message_tracing_for_ten_seconds() {
     // There are ten rounds per second, but some are late on a busy machine.
     assert!(message_us.is_some_and(|us| (8_000_000..10_500_000).contains(&us)), "{message_us:?}");
     assert!(round_us > 11_000_000, "{round_us}");
+}
+
+/// Returns the facts in the reply to a `past` query.
+async fn facts_at(observer: &mut Observer, at: &NodeHandle) -> Vec<Fact> {
+    let reply = observer.request(1, Command::Query { at: at.id().clone(), query: PeerQuery::Past }).await;
+    let Reply::Shown(past) = reply else { panic!("{reply:?}") };
+    let facts: FactList = serde_json::from_str(&past["facts"].to_string()).expect("the reply has facts");
+    facts.records.into_iter().map(|record| record.fact).collect()
+}
+
+#[tokio::test]
+async fn facts_distinguish_writes_deletes_and_expiries() {
+    let nodes = cluster(2, |builder| builder).await;
+    let has = async |key: &str| nodes[1].get(key).await.expect("the node runs").is_some();
+    nodes[0].set("kept", 1).await.expect("set");
+    until("the write to arrive", async || has("kept").await.then_some(())).await;
+    nodes[0].delete("kept").await.expect("delete");
+    until("the delete to arrive", async || (!has("kept").await).then_some(())).await;
+    nodes[0].set_for("short", 1, Duration::from_secs(2)).await.expect("set");
+    until("the write to arrive", async || has("short").await.then_some(())).await;
+    until("the value to expire", async || (!has("short").await).then_some(())).await;
+
+    let mut observer = Observer::of(&nodes[0]).await;
+    let (mut changes, mut applied) = (Vec::new(), Vec::new());
+    for fact in facts_at(&mut observer, &nodes[1]).await {
+        match fact {
+            Fact::Changed { key, cause, write, from, .. } => {
+                assert_eq!(write.as_ref().map(|(writer, _)| &writer.node), from.as_ref());
+                changes.push((key.to_string(), cause, write.map(|(_, sequence)| sequence)));
+            }
+            Fact::Applied { writer, first, last, from } => {
+                assert_eq!((&writer.node, from.as_ref()), (nodes[0].id(), Some(nodes[0].id())));
+                applied.extend(first..=last);
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+    let expected = [
+        ("kept", ChangeCause::Write, Some(1)),
+        ("kept", ChangeCause::Delete, Some(2)),
+        ("short", ChangeCause::Write, Some(3)),
+        ("short", ChangeCause::Expiry, None),
+    ];
+    assert_eq!(changes, expected.map(|(key, cause, sequence)| (key.to_owned(), cause, sequence)));
+    assert_eq!(applied, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn repair_reports_superseded_writes_as_one_applied_range() {
+    let (first, late) = (node("first").start().await, node("late").start().await);
+    let (first, late) = (first.expect("the node starts"), late.expect("the node starts"));
+    for value in 1..=50 {
+        first.set("key", value).await.expect("set");
+    }
+    late.join(&first.url()).await.expect("the address is valid");
+    let mut observer = Observer::of(&late).await;
+    let ranges = timeout(LIMIT, async {
+        loop {
+            let ranges = facts_at(&mut observer, &late).await.into_iter().filter_map(|fact| match fact {
+                Fact::Applied { first, last, .. } => Some((first, last)),
+                _ => None,
+            });
+            let ranges: Vec<_> = ranges.collect();
+            if !ranges.is_empty() {
+                break ranges;
+            }
+        }
+    });
+    assert_eq!(ranges.await.expect("the repair completes"), [(1, 50)]);
+}
+
+#[tokio::test]
+async fn arrival_request_finds_a_write_by_its_identity() {
+    let nodes = cluster(2, |builder| builder).await;
+    nodes[0].set("color", "red").await.expect("set");
+    all_read(&nodes, "color", &json!("red")).await;
+    let mut observer = Observer::of(&nodes[0]).await;
+    let facts = facts_at(&mut observer, &nodes[0]).await;
+    let Some(Fact::Changed { write: Some((writer, 1)), .. }) = facts.first() else { panic!("{facts:?}") };
+    for (member, sequence, expected) in
+        [(0, 1, (true, None)), (1, 1, (true, Some(nodes[0].id().clone()))), (1, 2, (false, None))]
+    {
+        let request = ArrivalRequest::new(2, nodes[member].id().clone(), writer.clone(), sequence);
+        observer.0.text(&serde_json::to_string(&request).expect("encodes")).await;
+        let Reply::Shown(arrival) = observer.answer(2).await else { panic!("the request is rejected") };
+        let arrival: ArrivalView = serde_json::from_value(arrival).expect("an arrival");
+        assert_eq!((arrival.at_us.is_some(), arrival.from), expected, "{member}, {sequence}");
+    }
+}
+
+#[tokio::test]
+async fn observer_receives_facts_in_trace_messages() {
+    let nodes = cluster(1, |builder| builder).await;
+    let mut observer = Observer::of(&nodes[0]).await;
+    observer.next().await;
+    nodes[0].set("color", "red").await.expect("set");
+    let message =
+        observer.0.json_where(|message| message["trace"].get("facts").map(|_| message.clone())).await;
+    assert_eq!(message["trace"]["facts"]["records"][0]["fact"]["changed"]["key"], "color");
+    let released: ServerMessage = serde_json::from_value(message).expect("released observers can read it");
+    assert_eq!(released, ServerMessage::Trace { records: Vec::new(), dropped: 0 });
+}
+
+#[tokio::test]
+async fn leave_request_is_forwarded_to_the_member() {
+    let nodes = cluster(2, |builder| builder).await;
+    let path = format!("/api/v1/members/{}/leave", nodes[1].id());
+    let response = request(&nodes[0], "POST", &path, &[], "").await;
+    assert_eq!((response.status, &response.json()["status"]), (200, &json!("left")), "{response:?}");
+    assert_eq!(nodes[0].status().await.expect("the node runs").status, Status::Alive);
+    assert_eq!(request(&nodes[0], "POST", "/api/v1/members/unknown/leave", &[], "").await.status, 502);
 }

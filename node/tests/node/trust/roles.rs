@@ -45,7 +45,10 @@ fn needed(method: &str, path: &str) -> Option<Role> {
             "GET",
             "/api/v1/keys" | "/api/v1/keys/secret" | "/api/v1/counters/secret" | "/api/v1/sets/secret",
         )
-        | ("GET", "/api/v1/owners/secret" | "/api/v1/dns" | "/api/v1/prometheus/targets")
+        | (
+            "GET",
+            "/api/v1/owners/secret" | "/api/v1/dns" | "/api/v1/prometheus/targets" | "/api/v1/trace/facts",
+        )
         | ("GET", "/api/v1/trace" | "/api/v1/minutes" | "/api/v1/incidents" | "/api/v1/seen/secret/1") => {
             Role::Read
         }
@@ -54,7 +57,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
         | ("DELETE", "/api/v1/services/secret") => Role::Write,
         ("PATCH", "/api/v1/config")
         | ("DELETE", "/api/v1/members/secret")
-        | ("POST", "/api/v1/sync/accept-loss")
+        | ("POST", "/api/v1/sync/accept-loss" | "/api/v1/members/secret/leave")
         | ("POST", "/api/v1/join" | "/api/v1/leave" | "/api/v1/revocations") => Role::Admin,
         other => panic!("{other:?} is a new route: add its required role here"),
     })

@@ -1,0 +1,181 @@
+//! An optional, bounded record of which writes the store applied, and why each key changed.
+//!
+//! [`Event::Changed`](crate::Event::Changed) says neither which write changed a key nor whether the value
+//! expired, and a write that loses a conflict or was superseded before it arrived causes no such event. Facts
+//! supply this information, so that a trace shows replication without inference. They never affect the store.
+
+use super::Store;
+use super::runs::Runs;
+use super::write::{Dot, Write};
+use crate::id::{NodeId, Writer};
+use crate::state::Change;
+use crate::state::key::{Key, Kind};
+use crate::time::Instant;
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+/// Something that happened in a store.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fact {
+    /// The store has applied a range of one writer's writes, or has learned that later writes superseded them.
+    Applied {
+        /// The writer.
+        writer: Writer,
+        /// The first sequence number of the range.
+        first: u32,
+        /// The last sequence number of the range.
+        last: u32,
+        /// The peer that sent the writes. `None` for local writes and for writes that were loaded from disk.
+        from: Option<NodeId>,
+    },
+    /// The visible value of a key changed.
+    Changed {
+        /// The key.
+        key: Key,
+        /// The kind of value.
+        kind: Kind,
+        /// The reason for the change.
+        cause: ChangeCause,
+        /// The writer and the sequence number of the write or the tombstone that caused the change. `None` for
+        /// an expiry, and for a delete whose tombstone the sender had already collected.
+        write: Option<(Writer, u32)>,
+        /// The peer that sent the change, or `None` for a local change.
+        from: Option<NodeId>,
+    },
+}
+
+/// The reason that the visible value of a key changed.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeCause {
+    /// A value was written, a counter was incremented, or an element was added to a set.
+    Write,
+    /// The key was deleted, or an element was removed from a set.
+    Delete,
+    /// A TTL expired on this node.
+    Expiry,
+}
+
+/// A fact and the time at which it was recorded.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FactRecord {
+    /// The time on the node's system clock, in microseconds since the Unix epoch.
+    pub at: Instant,
+    /// The fact.
+    pub fact: Fact,
+}
+
+impl FactRecord {
+    /// Creates a record.
+    pub fn new(at: Instant, fact: Fact) -> Self {
+        Self { at, fact }
+    }
+}
+
+/// The latest facts of one store.
+#[derive(Debug, Clone)]
+pub(super) struct Ledger {
+    records: VecDeque<FactRecord>,
+    capacity: usize,
+    /// The number of facts that have been recorded, including evicted ones.
+    count: u64,
+    /// The number of facts whose sender has been filled in.
+    attributed: u64,
+    /// The time of the latest evicted fact.
+    evicted_at: Option<Instant>,
+    /// The sequence numbers that have been reported as applied, by local writer index.
+    reported: Vec<Runs>,
+}
+
+impl Ledger {
+    fn push(&mut self, at: Instant, fact: Fact) {
+        if self.records.len() >= self.capacity {
+            self.evicted_at = self.records.pop_front().map(|record| record.at);
+        }
+        self.records.push_back(FactRecord { at, fact });
+        self.count += 1;
+    }
+
+    /// Returns the position in `records` of the first fact after the first `count` facts.
+    fn position(&self, count: u64) -> usize {
+        let later = self.count.saturating_sub(count).min(self.records.len() as u64);
+        self.records.len() - later as usize
+    }
+}
+
+/// Returns the cause of a change that adds `writes` to an entry, and the write that is responsible.
+pub(super) fn cause_of(writes: &[Write]) -> (ChangeCause, Option<Dot>) {
+    let latest = writes.iter().max_by_key(|write| (!write.content.is_delete(), write.stamp));
+    match latest {
+        Some(write) if !write.content.is_delete() => (ChangeCause::Write, Some(write.dot)),
+        tombstone => (ChangeCause::Delete, tombstone.map(|write| write.dot)),
+    }
+}
+
+impl Store {
+    /// Starts to record facts, and keeps the latest `capacity` of them. The first facts list the writes that
+    /// the store already has.
+    pub(crate) fn record_facts(&mut self, capacity: usize, now: Instant) {
+        self.advance_time(now);
+        let (records, reported) = (VecDeque::new(), Vec::new());
+        let ledger = Ledger { records, capacity, count: 0, attributed: 0, evicted_at: None, reported };
+        self.ledger = Some(Box::new(ledger));
+        self.context.track_updates();
+        self.attribute_facts(None);
+    }
+
+    /// Returns the number of facts that have been recorded, including those that were evicted.
+    pub fn fact_count(&self) -> u64 {
+        self.ledger.as_ref().map_or(0, |ledger| ledger.count)
+    }
+
+    /// Returns the retained facts that were recorded after the first `count` facts, oldest first.
+    ///
+    /// A store records facts only after [`Engine::record_facts`](crate::Engine::record_facts).
+    pub fn facts_after(&self, count: u64) -> impl Iterator<Item = &FactRecord> {
+        self.ledger.iter().flat_map(move |ledger| ledger.records.range(ledger.position(count)..))
+    }
+
+    /// Returns the time of the latest evicted fact, or `None` if all facts are retained.
+    pub fn facts_evicted_at(&self) -> Option<Instant> {
+        self.ledger.as_ref()?.evicted_at
+    }
+
+    /// Records a visible change. `attribute_facts` fills in its sender.
+    pub(super) fn record_change(&mut self, change: &Change, (cause, dot): (ChangeCause, Option<Dot>)) {
+        let at = self.unix(self.now);
+        let Some(ledger) = &mut self.ledger else { return };
+        let write = dot.map(|dot| (self.context.writer(dot.writer).clone(), dot.sequence));
+        ledger
+            .push(at, Fact::Changed { key: change.key.clone(), kind: change.kind, cause, write, from: None });
+    }
+
+    /// Completes the facts of one merge, local write or expiry: names `sender` as the source of its changes,
+    /// and records the growth of the causal context.
+    pub(super) fn attribute_facts(&mut self, sender: Option<&NodeId>) {
+        let at = self.unix(self.now);
+        let Some(ledger) = &mut self.ledger else { return };
+        for record in ledger.records.range_mut(ledger.position(ledger.attributed)..) {
+            if let Fact::Changed { from, .. } = &mut record.fact {
+                *from = sender.cloned();
+            }
+        }
+        ledger.reported.resize(self.context.len() as usize, Runs::EMPTY);
+        while let Some(id) = self.context.pop_updated() {
+            let known = self.context.get(id);
+            let added = known.seen.everywhere_without(&ledger.reported[id as usize]);
+            ledger.reported[id as usize].join(&added);
+            for (first, last) in added.iter() {
+                let from = sender.filter(|_| id != self.own).cloned();
+                ledger.push(at, Fact::Applied { writer: known.writer.clone(), first, last, from });
+            }
+        }
+        ledger.attributed = ledger.count;
+    }
+}

@@ -1,0 +1,114 @@
+//! API routes for a node's recent events and facts.
+
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::problem::{Failure, QueryString};
+use crate::handle::{NodeHandle, Stopped};
+use axum::Json;
+use axum::extract::State;
+use rumormill_api::FactList;
+use rumormill_core::store::{Fact, FactRecord};
+use rumormill_core::{Instant, Store, TraceRecord};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+pub(super) fn router() -> OpenApiRouter<NodeHandle> {
+    OpenApiRouter::new().routes(routes!(trace)).routes(routes!(facts))
+}
+
+/// The query parameters of the trace route.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct TraceQuery {
+    /// Return only events after this time, in microseconds on the node's clock.
+    after_us: Option<u64>,
+}
+
+/// Returns the node's recent events, oldest first.
+///
+/// Individual messages are traced only while an observer is connected, for ten seconds after a request to
+/// this route, or while the log level is `debug`.
+#[utoipa::path(get, path = "/trace", tag = "cluster", params(TraceQuery), responses(
+    (status = 200, description = "Trace records, in the format that observers and the simulator use", body = Vec<Object>),
+))]
+async fn trace(
+    State(node): State<NodeHandle>,
+    QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
+) -> Result<Json<Vec<TraceRecord>>, Failure> {
+    let mut records = node.trace().await?;
+    records.retain(|record| after_us.is_none_or(|after_us| record.at.as_micros() > after_us));
+    Ok(Json(records))
+}
+
+/// The query parameters of the route for facts.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct FactQuery {
+    /// Return only facts after this time, in microseconds on the node's clock.
+    pub(super) after_us: Option<u64>,
+    /// Return only facts about writes of this writer, given as `NODE@GENERATION`.
+    pub(super) writer: Option<String>,
+    /// Return only facts about writes with this sequence number.
+    pub(super) sequence: Option<u32>,
+}
+
+impl FactQuery {
+    fn matches(&self, record: &FactRecord) -> bool {
+        let writes = match &record.fact {
+            Fact::Applied { writer, first, last, .. } => Some((writer, *first..=*last)),
+            Fact::Changed { write: Some((writer, sequence)), .. } => Some((writer, *sequence..=*sequence)),
+            _ => None,
+        };
+        let writes = writes.as_ref();
+        self.after_us.is_none_or(|after_us| record.at.as_micros() > after_us)
+            && self.sequence.is_none_or(|wanted| writes.is_some_and(|(_, range)| range.contains(&wanted)))
+            && self
+                .writer
+                .as_ref()
+                .is_none_or(|wanted| writes.is_some_and(|(writer, _)| writer.to_string() == *wanted))
+    }
+}
+
+/// Returns which writes the node has recently applied, and why each key changed.
+///
+/// A write is identified by its writer and a sequence number. The node keeps its latest 4,096 facts.
+#[utoipa::path(get, path = "/trace/facts", tag = "cluster", params(FactQuery), responses(
+    (status = 200, description = "The facts, oldest first", body = FactList),
+))]
+async fn facts(
+    State(node): State<NodeHandle>,
+    QueryString(query): QueryString<FactQuery>,
+) -> Result<Json<FactList>, Failure> {
+    Ok(Json(matching(&node, query).await?))
+}
+
+/// Returns the node's retained facts that match a query.
+pub(super) async fn matching(node: &NodeHandle, query: FactQuery) -> Result<FactList, Stopped> {
+    node.call(move |driver| {
+        let store = driver.engine.state();
+        list(store, store.facts_after(0).filter(|record| query.matches(record)))
+    })
+    .await
+}
+
+/// Returns the node's retained facts after a time on its clock.
+pub(super) async fn facts_since(node: &NodeHandle, after_us: u64) -> Result<FactList, Stopped> {
+    matching(node, FactQuery { after_us: Some(after_us), ..FactQuery::default() }).await
+}
+
+/// Returns the facts that follow the first `count` facts, and the new count.
+pub(super) async fn facts_after(node: &NodeHandle, count: u64) -> Result<(FactList, u64), Stopped> {
+    node.call(move |driver| {
+        let store = driver.engine.state();
+        (list(store, store.facts_after(count)), store.fact_count())
+    })
+    .await
+}
+
+fn list<'a>(store: &Store, records: impl Iterator<Item = &'a FactRecord>) -> FactList {
+    FactList::new(records.cloned().collect(), store.facts_evicted_at().map(Instant::as_micros))
+}
