@@ -39,6 +39,10 @@ pub struct StatusExtension {
     /// The store's limits and its usage of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<CapacityView>,
+    /// The key prefixes to which the client's token is limited. If this field is present, `store.keys` and
+    /// `store.bytes` are 0, and `capacity` is absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<Vec<String>>,
 }
 
 /// The limits on the size of a node's store, and how much of them is used.
@@ -88,6 +92,24 @@ pub struct EntryExtension {
     /// to 255. Watch events omit this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub binary: bool,
+}
+
+/// A [`KeyList`](crate::KeyList) with entries of any type, such as one that includes the [`EntryExtension`].
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct KeyPage<E> {
+    /// The entries, sorted by key.
+    pub keys: Vec<E>,
+    /// Cursor to pass as `after` for the next page of results. Absent on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+impl<E> KeyPage<E> {
+    /// Creates a page of results.
+    pub fn new(keys: Vec<E>, next: Option<String>) -> Self {
+        Self { keys, next }
+    }
 }
 
 /// The fields of an error response that [`Problem`](crate::Problem) does not contain.

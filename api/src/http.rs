@@ -10,6 +10,7 @@ use rumormill_core::{Generation, Health, Incarnation, NodeId, Status, Tags, Tuni
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
+pub use crate::extension::KeyPage;
 pub use crate::values::{EntryView, KeyList, SetBody, SetChange, SetView, WatchEvent};
 
 /// Response to `GET status`: the state of this node.

@@ -7,7 +7,7 @@ use super::params::Params;
 use super::query::Query;
 use super::route::Route;
 use super::{agent, keys, registration, unsupported};
-use crate::http::frontend::Frontend;
+use crate::http::frontend::{Frontend, Permissions, Reach};
 use crate::observability::log::warn_once;
 use crate::runtime::gate::Need;
 use crate::trust::{self, Credential};
@@ -61,22 +61,25 @@ impl Handler {
         move_token(head, &params)?;
         let role = if head.method.is_safe() { Role::Read } else { Role::Write };
         let need = route.as_ref().map_or(Need::Nothing, Route::need);
-        let credential = self.frontend.admit(&context.node, head, role, need).await?;
+        // A request without an endpoint only receives the explanation.
+        let reach = route.as_ref().map_or(Reach::Filtered, |route| route.reach(&head.method, &params));
+        let permissions = self.frontend.admit(&context.node, head, role, reach, need).await?;
         let route = route?;
         if !route.methods().split(", ").any(|method| method == head.method) {
             return Err(Error::wrong_method(route.methods()));
         }
         unsupported::check_scope(&params, &context.datacenter)?;
-        let node = &context.node;
+        let node = &context.node.with_author(permissions.name());
+        let Permissions { scope, credential, .. } = permissions;
         Ok(match route {
             Route::Key(name) if head.method == Method::PUT => {
-                Json(keys::put(context, &name, &params, &receive(body).await?).await?).into_response()
+                Json(keys::put(context, node, &name, &params, &receive(body).await?).await?).into_response()
             }
             Route::Key(name) if head.method == Method::DELETE => {
-                Json(keys::delete(context, &name, &params).await?).into_response()
+                Json(keys::delete(context, node, &name, &params).await?).into_response()
             }
             Route::Key(name) => {
-                self.read(Query::Keys(keys::Read::parse(name, &params)?), &params, credential).await?
+                self.read(Query::Keys(keys::Read::parse(name, &params, &scope)?), &params, credential).await?
             }
             Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, credential).await?,
             Route::Agent(view) => Json(agent::read(context, &view).await?).into_response(),

@@ -8,6 +8,7 @@ use super::params::Params;
 use super::store::{Item, Scope};
 use super::unsupported;
 use crate::handle::{NodeHandle, Stopped};
+use crate::trust;
 use crate::write::{ChangeError, Checked, Condition, OWN_PREFIX};
 use data_encoding::BASE64;
 use rumormill_core::store::{Key, Value};
@@ -18,27 +19,42 @@ use serde_json::json;
 pub(super) enum Read {
     Entry(Key),
     Raw(Key),
-    Entries(String),
-    Names { prefix: String, separator: Option<String> },
+    Entries(Listing),
+    Names { listing: Listing, separator: Option<String> },
+}
+
+/// The keys that have a prefix and are visible to a client.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Listing {
+    prefix: String,
+    /// The parts of the prefix that are in the client's scope. Blocking queries share a result only if these are equal.
+    visible: Vec<String>,
+}
+
+impl Listing {
+    fn new(prefix: String, scope: &trust::Scope) -> Self {
+        Self { visible: scope.narrow(&prefix), prefix }
+    }
+}
+
+/// Returns `true` if a read with these parameters applies to a prefix instead of one key.
+pub(super) fn is_listing(params: &Params) -> bool {
+    params.has("keys") || params.has("recurse")
 }
 
 impl Read {
-    pub(super) fn parse(name: String, params: &Params) -> Result<Self, Error> {
-        Ok(if params.has("keys") {
-            Self::Names { prefix: name, separator: params.get("separator").map(str::to_owned) }
-        } else if params.has("recurse") {
-            Self::Entries(name)
-        } else if params.has("raw") {
-            Self::Raw(key(&name)?)
-        } else {
-            Self::Entry(key(&name)?)
-        })
+    pub(super) fn parse(name: String, params: &Params, scope: &trust::Scope) -> Result<Self, Error> {
+        if !is_listing(params) {
+            return Ok(if params.has("raw") { Self::Raw(key(&name)?) } else { Self::Entry(key(&name)?) });
+        }
+        let (listing, separator) = (Listing::new(name, scope), params.get("separator").map(str::to_owned));
+        Ok(if params.has("keys") { Self::Names { listing, separator } } else { Self::Entries(listing) })
     }
 
     pub(super) fn scope(&self) -> Scope {
         match self {
             Self::Entry(key) | Self::Raw(key) => Scope::Key(key.clone()),
-            Self::Entries(prefix) | Self::Names { prefix, .. } => Scope::Prefix(prefix.clone()),
+            Self::Entries(listing) | Self::Names { listing, .. } => Scope::Prefix(listing.prefix.clone()),
         }
     }
 
@@ -51,18 +67,18 @@ impl Read {
                 }
                 Some(item) => Answer::json(item_fingerprint(&item), &json!([entry(&item)])),
             }),
-            Self::Entries(prefix) => {
+            Self::Entries(listing) => {
                 let mut entries = Vec::new();
-                let fingerprint = list(node, prefix, |item| entries.push(entry(&item))).await?;
+                let fingerprint = list(node, listing, |item| entries.push(entry(&item))).await?;
                 Ok(match entries.is_empty() {
                     true => Answer::not_found(fingerprint),
                     false => Answer::json(fingerprint, &entries.into()),
                 })
             }
-            Self::Names { prefix, separator } => {
-                let mut names = Vec::new();
+            Self::Names { listing, separator } => {
+                let (prefix, mut names) = (&listing.prefix, Vec::new());
                 let name = |item: Item| cut(item.key.as_str(), prefix.len(), separator.as_deref()).to_owned();
-                let fingerprint = list(node, prefix, |item| names.push(name(item))).await?;
+                let fingerprint = list(node, listing, |item| names.push(name(item))).await?;
                 names.dedup();
                 Ok(match names.is_empty() && !prefix.is_empty() {
                     true => Answer::not_found(fingerprint),
@@ -73,27 +89,38 @@ impl Read {
     }
 }
 
-/// Writes a key. Returns `false` if the `cas` condition is not met.
-pub(super) async fn put(context: &Context, name: &str, params: &Params, body: &[u8]) -> Result<bool, Error> {
+/// Writes a key through `node`. Returns `false` if the `cas` condition is not met.
+pub(super) async fn put(
+    context: &Context,
+    node: &NodeHandle,
+    name: &str,
+    params: &Params,
+    body: &[u8],
+) -> Result<bool, Error> {
     unsupported::check_write(params, context.allows_cas)?;
     let key = key(name)?;
     // Store text as a JSON string, so that the dashboard and templates can use it. Escapes may make it too long.
     let text = str::from_utf8(body).ok().and_then(|text| Value::text(text).ok());
     let value = text.map_or_else(|| Value::bytes(body), Ok).map_err(ChangeError::from)?;
-    let Some(condition) = condition(&context.node, &key, cas(params)?).await? else { return Ok(false) };
-    write(&context.node, &key, Checked::Set(value, None), condition).await
+    let Some(condition) = condition(node, &key, cas(params)?).await? else { return Ok(false) };
+    write(node, &key, Checked::Set(value, None), condition).await
 }
 
-/// Deletes a key or a prefix. Returns `false` if the key exists and the `cas` condition is not met.
-pub(super) async fn delete(context: &Context, name: &str, params: &Params) -> Result<bool, Error> {
+/// Deletes a key or a prefix through `node`. Returns `false` if the key exists and the `cas` condition is not met.
+pub(super) async fn delete(
+    context: &Context,
+    node: &NodeHandle,
+    name: &str,
+    params: &Params,
+) -> Result<bool, Error> {
     unsupported::check_write(params, context.allows_cas)?;
-    let (node, cas) = (&context.node, cas(params)?);
+    let cas = cas(params)?;
     if params.has("recurse") {
         if cas.is_some() {
             return Err(Error::invalid("cas applies to one key and cannot be combined with recurse"));
         }
         let mut keys = Vec::new();
-        list(node, name, |item| keys.push(item.key)).await?;
+        list(node, &Listing::new(name.to_owned(), &trust::Scope::ALL), |item| keys.push(item.key)).await?;
         for key in keys {
             write(node, &key, Checked::Delete, Condition::Always).await?;
         }
@@ -136,15 +163,17 @@ async fn condition(node: &NodeHandle, key: &Key, cas: Option<u64>) -> Result<Opt
 
 /// Calls `each` for the items under a prefix, and returns their fingerprint. Reserved keys are included only if the
 /// prefix names them, so that clients can export, import and delete the whole store.
-async fn list(node: &NodeHandle, prefix: &str, mut each: impl FnMut(Item)) -> Result<u32, Stopped> {
-    let mut content = Vec::new();
-    let visit = |item: Item| {
+async fn list(node: &NodeHandle, listing: &Listing, mut each: impl FnMut(Item)) -> Result<u32, Stopped> {
+    let (Listing { prefix, visible }, mut content) = (listing, Vec::new());
+    let mut visit = |item: Item| {
         if prefix.starts_with(OWN_PREFIX) || !item.key.as_str().starts_with(OWN_PREFIX) {
             content.extend(item.key.as_str().bytes().chain([0]).chain(item.version.to_le_bytes()));
             each(item);
         }
     };
-    node.for_each_item(prefix, visit).await?;
+    for part in visible {
+        node.for_each_item(part, &mut visit).await?;
+    }
     Ok(fingerprint(prefix, &content))
 }
 

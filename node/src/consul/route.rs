@@ -1,8 +1,11 @@
 //! Maps a request's path to an endpoint.
 
 use super::error::Error;
-use super::unsupported;
+use super::params::Params;
+use super::{keys, unsupported};
+use crate::http::frontend::Reach;
 use crate::runtime::gate::Need;
+use axum::http::Method;
 use percent_encoding::percent_decode_str;
 use rumormill_core::Health;
 
@@ -100,6 +103,19 @@ impl Route {
             Self::Key(_) => "GET, PUT, DELETE",
             Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => "GET",
             Self::Register | Self::Deregister(_) | Self::Maintenance(_) | Self::Heartbeat(..) => "PUT",
+        }
+    }
+
+    /// Returns the keys that a request to the endpoint can read or affect.
+    pub(super) fn reach(&self, method: &Method, params: &Params) -> Reach<'_> {
+        match self {
+            Self::Key(_) if method == Method::GET && keys::is_listing(params) => Reach::Filtered,
+            // As in Consul, a recursive delete requires access to the whole prefix.
+            Self::Key(name) => Reach::Key(name),
+            Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => Reach::Filtered,
+            Self::Register | Self::Deregister(_) | Self::Maintenance(_) | Self::Heartbeat(..) => {
+                Reach::Unlimited
+            }
         }
     }
 

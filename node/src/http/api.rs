@@ -4,22 +4,23 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authentication::Authenticator;
-use super::authorization::Permissions;
+use super::authorization::{Attributed, Permissions};
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::scoped::Redact;
 use super::server::Admission;
 use super::{cluster, peers, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};
-use crate::trust::{InvalidTokenId, TokenId};
+use crate::trust::{InvalidTokenId, Scope, TokenId};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::response::sse::Event;
 use axum::{Extension, Json};
-use futures_util::{StreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::{
     CodeBody, CodeView, ExtendedStatus, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem,
     RevokeBody, StatusView, WatchEvent, exact,
@@ -63,8 +64,11 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node's status", body = StatusView),
 ))]
-async fn status(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
-    Ok(Json(node.extended_status().await?))
+async fn status(
+    State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
+) -> Result<Json<ExtendedStatus>, Failure> {
+    Ok(Json(node.extended_status().await?.within(&permissions.scope)))
 }
 
 /// Lists all known members, including this node.
@@ -130,8 +134,12 @@ async fn incidents(State(node): State<NodeHandle>) -> Result<Json<IncidentList>,
 #[utoipa::path(get, path = "/minutes", tag = "cluster", responses(
     (status = 200, description = "One record per minute, oldest first", body = MinuteList),
 ))]
-async fn minutes(State(node): State<NodeHandle>) -> Result<Json<MinuteList>, Failure> {
-    Ok(Json(MinuteList { minutes: node.call(|driver| driver.listener.minutes.all()).await? }))
+async fn minutes(
+    State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
+) -> Result<Json<MinuteList>, Failure> {
+    let minutes = node.call(|driver| driver.listener.minutes.all()).await?;
+    Ok(Json(MinuteList { minutes }.within(&permissions.scope)))
 }
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.
@@ -152,7 +160,7 @@ async fn make_code(
     (status = 200, description = "The ID of the revoked token", body = RevokeBody),
 ))]
 async fn revoke(
-    State(node): State<NodeHandle>,
+    Attributed(node): Attributed,
     Body(body): Body<RevokeBody>,
 ) -> Result<Json<RevokeBody>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {
@@ -194,6 +202,8 @@ struct WatchQuery {
 /// If the node cannot determine those keys, it sends a `reset` event followed by all entries, and the client
 /// must discard its previous state. This happens if the ID is from another node or is too old, and always for
 /// the ID `0`.
+///
+/// A scoped token receives only the keys in its scope.
 #[utoipa::path(get, path = "/watch", tag = "store", params(
     WatchQuery,
     ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
@@ -207,22 +217,51 @@ async fn watch(
     Extension(admission): Extension<Admission>,
     QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
 ) -> Result<Response, Failure> {
+    let prefixes = permissions.narrow(&prefix)?;
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
     if matches!(start, Start::After(_)) {
         node.pass_gate().await?;
     }
-    let (told, events) = node.watch_from(&prefix, start).await?;
+    let (told, events) = node.watch_from(common_prefix(&prefixes), start).await?;
     let reset = || Event::default().event("reset").data("{}");
-    let first = match told {
-        Preamble::Nothing => None,
-        Preamble::Place(place) => Some(Event::default().id(place)),
+    let (first, pending) = match told {
+        Preamble::Nothing => (None, None),
+        Preamble::Place(place) => (Some(Event::default().id(place)), None),
         // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
         // is empty.
-        Preamble::Everything { place, is_empty: true } => Some(reset().id(place)),
-        Preamble::Everything { .. } => Some(reset()),
+        Preamble::Everything { place, is_empty: true } => (Some(reset().id(place)), None),
+        Preamble::Everything { .. } => (None, Some(reset())),
     };
-    Ok(sse::respond(stream::iter(first).chain(events.told().map(line)), permissions, &admission))
+    let events = visible(pending, events.told(), permissions.scope.clone());
+    Ok(sse::respond(stream::iter(first).chain(events), permissions, &admission))
+}
+
+/// Returns the longest prefix that all strings in a sorted list share.
+fn common_prefix(sorted: &[String]) -> &str {
+    let (Some(first), Some(last)) = (sorted.first(), sorted.last()) else { return "" };
+    let shared = first.chars().zip(last.chars()).take_while(|(a, b)| a == b);
+    &first[..shared.map(|(a, _)| a.len_utf8()).sum::<usize>()]
+}
+
+/// Returns `pending`, followed by the events for keys in `scope`.
+///
+/// In a snapshot, only the last event has an ID, which marks the snapshot as complete. That event may be outside the
+/// scope. Each event without an ID is therefore delayed until the next one, so that it can take the ID instead.
+fn visible(
+    mut pending: Option<Event>,
+    events: impl Stream<Item = exact::WatchEvent>,
+    scope: Scope,
+) -> impl Stream<Item = Event> {
+    events.flat_map(move |event| {
+        let ready = match (scope.contains(&event.key), &event.id) {
+            (true, Some(_)) => [pending.take(), Some(line(event))],
+            (true, None) => [pending.replace(line(event)), None],
+            (false, Some(id)) => [pending.take().map(|last| last.id(id)), None],
+            (false, None) => [None, None],
+        };
+        stream::iter(ready.into_iter().flatten())
+    })
 }
 
 fn line(event: exact::WatchEvent) -> Event {
@@ -259,5 +298,5 @@ async fn join(
 ))]
 async fn leave(State(node): State<NodeHandle>) -> Result<Json<ExtendedStatus>, Failure> {
     node.leave().await?;
-    status(State(node)).await
+    Ok(Json(node.extended_status().await?))
 }

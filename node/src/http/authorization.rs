@@ -1,16 +1,23 @@
 //! Authorisation: the role that each request requires, and the permissions of the client. Authentication is
-//! in `authenticator`.
+//! in `authentication`.
 //!
 //! API reads require the read role. API writes that are not listed here require the admin role. Unlisted
 //! paths outside the API serve only the dashboard's files and the health probes, and require no role.
+//!
+//! A token with a scope is also checked against the request's [`Reach`]. A route that is not listed in [`reach`]
+//! refuses such a token. The handlers of the listed routes filter their responses with `scoped`.
 
 use super::problem::{Failure, problem};
+use crate::handle::NodeHandle;
 use crate::net::address::GOSSIP_PATH;
 use crate::net::address::OBSERVE_PATH;
 use crate::trust::{Credential, Scope};
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
-use rumormill_api::Role;
 use rumormill_api::exact::Command;
+use rumormill_api::{PeerQuery, Role};
+use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 
@@ -27,8 +34,19 @@ pub(super) enum Need {
     Member,
 }
 
+/// The keys that a request can read or affect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach<'a> {
+    /// None, or only those in the client's scope, because the handler filters its response.
+    Filtered,
+    /// This key, or all keys that start with it.
+    Key(&'a str),
+    /// Any key, or state that all clients share. A scoped token is refused.
+    Unlimited,
+}
+
 /// Returns the permission that a method and path require.
-pub(super) fn need(method: &Method, path: &str) -> Need {
+fn need(method: &Method, path: &str) -> Need {
     let reads = [Method::GET, Method::HEAD].contains(method);
     let Some(route) = path.strip_prefix("/api/v1/") else {
         return match path {
@@ -52,17 +70,23 @@ pub(super) fn need(method: &Method, path: &str) -> Need {
     }
 }
 
-/// Returns the role that an observer command requires.
-pub(super) fn needed_by(command: &Command) -> Role {
-    match command {
-        Command::Query { .. } => Role::Read,
-        Command::Set { .. }
-        | Command::Put { .. }
-        | Command::Add { .. }
-        | Command::Remove { .. }
-        | Command::Delete { .. }
-        | Command::Increment { .. } => Role::Write,
-        Command::Configure { .. } => Role::Admin,
+/// Returns the reach of a request. `key` is the route's decoded path parameter.
+fn reach<'a>(method: &Method, path: &str, key: Option<&'a str>) -> Reach<'a> {
+    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+    let Some(route) = path.strip_prefix("/api/v1/") else {
+        return if path == OBSERVE_PATH { Reach::Filtered } else { Reach::Unlimited };
+    };
+    match (method, &route.split('/').collect::<Vec<_>>()[..]) {
+        ("GET" | "PUT" | "DELETE", ["keys", _, ..]) | ("GET" | "POST", ["counters" | "sets", _, ..]) => {
+            key.map_or(Reach::Unlimited, Reach::Key)
+        }
+        ("GET", ["keys" | "watch" | "trace" | "status" | "minutes"] | ["trace", "facts"]) => Reach::Filtered,
+        // These routes return nothing about stored keys. The owners of a key depend only on the member list.
+        ("GET", ["members" | "services" | "incidents" | "config" | "dns"] | ["prometheus", "targets"])
+        | ("GET", ["watch", "cluster"] | ["owners", _, ..] | ["watch", "owners", _, ..] | ["seen", _, _]) => {
+            Reach::Filtered
+        }
+        _ => Reach::Unlimited,
     }
 }
 
@@ -74,9 +98,9 @@ pub(crate) struct Permissions {
     /// The name of the client's token.
     pub(super) name: Option<Arc<str>>,
     /// The keys that the client may access.
-    pub(super) scope: Scope,
+    pub(crate) scope: Scope,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
-    pub(super) credential: Option<Credential>,
+    pub(crate) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
     pub(super) has_key: bool,
     /// The client's token, if it used one.
@@ -120,8 +144,51 @@ impl Permissions {
         self.name.as_deref()
     }
 
-    /// Checks that the client has the required permission.
-    pub(super) fn check(&self, need: Need) -> Result<(), Failure> {
+    /// Checks that the client may make a request that has been routed.
+    pub(super) async fn check_request(&self, request: &mut Parts) -> Result<(), Failure> {
+        let need = need(&request.method, request.uri.path());
+        if !self.scope.is_limited() {
+            return self.check(need, Reach::Unlimited);
+        }
+        // The handler receives the same decoded parameter, so the two cannot disagree about the key.
+        let parameters = RawPathParams::from_request_parts(request, &()).await.ok();
+        let key = parameters.as_ref().and_then(|all| all.iter().next()).map(|(_, key)| key);
+        self.check(need, reach(&request.method, request.uri.path(), key))
+    }
+
+    /// Checks that an observer may execute a command.
+    pub(super) fn check_command(&self, command: &Command) -> Result<(), Failure> {
+        let (role, reach) = match command {
+            Command::Query { query, .. } => (Role::Read, reach_of_query(query)),
+            Command::Set { key, .. }
+            | Command::Put { key, .. }
+            | Command::Add { key, .. }
+            | Command::Remove { key, .. }
+            | Command::Delete { key }
+            | Command::Increment { key, .. } => (Role::Write, Reach::Key(key)),
+            Command::Configure { .. } => (Role::Admin, Reach::Unlimited),
+        };
+        self.check(Need::Role(role), reach)
+    }
+
+    /// Returns `true` if the client may join as a browser client. Members receive all keys.
+    pub(super) fn can_join(&self) -> bool {
+        self.check(Need::Role(Role::Write), Reach::Unlimited).is_ok()
+    }
+
+    /// Returns the prefixes to read for a listing or a watch of `prefix`. Fails if there are none, because an empty
+    /// result would suggest that no such key exists.
+    pub(super) fn narrow(&self, prefix: &str) -> Result<Vec<String>, Failure> {
+        let prefixes = self.scope.narrow(prefix);
+        if prefixes.is_empty() {
+            Err(self.outside_scope("the prefix is outside the token's scope"))
+        } else {
+            Ok(prefixes)
+        }
+    }
+
+    /// Checks the client's role and scope. Every request on every port passes through this method.
+    pub(super) fn check(&self, need: Need, reach: Reach<'_>) -> Result<(), Failure> {
         let needed = match need {
             Need::Nothing => return Ok(()),
             Need::Key | Need::Member if self.has_key => return Ok(()),
@@ -138,22 +205,55 @@ impl Permissions {
                  `Authorization: Bearer`";
             return Err(problem(StatusCode::UNAUTHORIZED, "no-token", "Authentication required", detail));
         };
-        if self.scope.is_limited() {
-            let detail =
-                format!("this request is not available to a token that is limited to {}", self.scope);
-            return Err(problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail));
+        if role < needed {
+            let detail = format!(
+                "this request requires the role '{needed}', but the token has the role '{role}'; create a new one \
+                 with `rumormill token`"
+            );
+            return Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", detail));
         }
-        if role >= needed {
-            return Ok(());
+        match reach {
+            Reach::Key(key) if !self.scope.contains(key) => {
+                Err(self.outside_scope("the key is outside the token's scope"))
+            }
+            Reach::Unlimited if self.scope.is_limited() => {
+                Err(self.outside_scope("this request requires a token without a scope"))
+            }
+            _ => Ok(()),
         }
-        Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", forbidden(role, needed)))
+    }
+
+    fn outside_scope(&self, what: &str) -> Failure {
+        let detail = format!("{what}; the token is limited to {}", self.scope);
+        problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail)
     }
 }
 
-/// Returns the error message for an insufficient role.
-pub(super) fn forbidden(role: Role, needed: Role) -> String {
-    format!(
-        "this request requires the role '{needed}', but the token has the role '{role}'; create a new one \
-         with `rumormill token`"
-    )
+/// Returns the reach of an observer's query.
+fn reach_of_query(query: &PeerQuery) -> Reach<'_> {
+    match query {
+        PeerQuery::Versions { key } | PeerQuery::Arrival { key, .. } => Reach::Key(key),
+        PeerQuery::Members
+        | PeerQuery::Services
+        | PeerQuery::Config
+        | PeerQuery::Trace { .. }
+        | PeerQuery::Past
+        | PeerQuery::Recent { .. }
+        | PeerQuery::Incidents
+        | PeerQuery::Minutes
+        | PeerQuery::ZoneTag
+        | PeerQuery::Seen { .. } => Reach::Filtered,
+    }
+}
+
+/// Extracts a handle whose writes the history attributes to the client's token.
+#[derive(Debug)]
+pub(super) struct Attributed(pub(super) NodeHandle);
+
+impl FromRequestParts<NodeHandle> for Attributed {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {
+        Ok(Self(node.with_author(parts.extensions.get().and_then(Permissions::name))))
+    }
 }

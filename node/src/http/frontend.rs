@@ -3,14 +3,13 @@
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
 use super::authentication::{Authenticator, KeySource};
-use super::authorization::{self, Permissions};
+use super::authorization;
 use super::origin::{self, Access, Refusal};
 use super::page;
 use super::problem::Failure;
 use super::server::{self, Admission};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;
-use crate::trust::Credential;
 use crate::write::ChangeError;
 use axum::Router;
 use axum::http::StatusCode;
@@ -23,6 +22,8 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::watch;
+
+pub(crate) use super::authorization::{Permissions, Reach};
 
 /// The parts of a node's HTTP server that an adapter shares.
 #[derive(Debug)]
@@ -50,27 +51,27 @@ pub(crate) enum Rejection {
 }
 
 impl Frontend {
-    /// Admits a request that requires `role`, and waits for the first sync as `need` requires. Returns the client's
-    /// credential, or `None` if the cluster has no key.
+    /// Admits a request that requires `role` for `reach`, and waits for the first sync as `need` requires.
     pub(crate) async fn admit(
         &self,
         node: &NodeHandle,
         request: &Parts,
         role: Role,
+        reach: Reach<'_>,
         need: Need,
-    ) -> Result<Option<Credential>, Rejection> {
+    ) -> Result<Permissions, Rejection> {
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
         let is_syncing = !node.is_gate_open();
-        let mut permissions = self.authorize(node, request, role).await?;
+        let mut permissions = self.authorize(node, request, role, reach).await?;
         if is_syncing && need != Need::Nothing && (need != Need::Revocations || permissions.token.is_some()) {
             node.pass_gate().await.map_err(Rejection::Unavailable)?;
-            permissions = self.authorize(node, request, role).await?;
+            permissions = self.authorize(node, request, role, reach).await?;
         }
         // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
         if request.extensions.get::<Admission>().is_some_and(|admission| !admission.admit(true)) {
             return Err(Rejection::Full);
         }
-        Ok(permissions.credential)
+        Ok(permissions)
     }
 
     async fn authorize(
@@ -78,6 +79,7 @@ impl Frontend {
         node: &NodeHandle,
         request: &Parts,
         role: Role,
+        reach: Reach<'_>,
     ) -> Result<Permissions, Rejection> {
         let caller =
             self.authenticator.admit(&self.access, request, async || origin::nodes(node).await).await;
@@ -88,7 +90,7 @@ impl Frontend {
                 _ => Rejection::Denied(refusal.to_string()),
             }
         })?;
-        let allowed = caller.permissions.check(authorization::Need::Role(role));
+        let allowed = caller.permissions.check(authorization::Need::Role(role), reach);
         allowed.map_err(|failure| Rejection::Denied(failure.detail()))?;
         Ok(caller.permissions)
     }

@@ -3,26 +3,28 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::authorization::{Attributed, Permissions};
 use super::condition::{ReadPreconditions, WritePrecondition, tagged};
-use super::peers;
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
+use super::{peers, scoped};
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use crate::write::{ChangeError, Checked, Condition};
-use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::exact;
+use rumormill_api::http::KeyPage;
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, SeenView, SetBody, SetChange,
     SetChanged, SetKind, SetView,
 };
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -86,14 +88,6 @@ struct ExtendedSetBody {
     binary: bool,
 }
 
-/// A [`KeyList`] of extended entries.
-#[derive(Serialize)]
-struct ExtendedKeyList {
-    keys: Vec<ExtendedEntry>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<String>,
-}
-
 /// The requested and received numbers of acknowledgements.
 #[derive(Debug, Clone, Copy)]
 struct Acks {
@@ -140,11 +134,14 @@ async fn write(
 }
 
 /// Lists entries, ordered by key.
+///
+/// A scoped token receives only the keys in its scope.
 #[utoipa::path(get, path = "/keys", tag = "store", params(KeysQuery), responses(
     (status = 200, description = "The entries, sorted by the bytes of their keys", body = KeyList),
 ))]
 async fn keys(
     State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
     QueryString(KeysQuery { prefix, limit, after }): QueryString<KeysQuery>,
 ) -> Result<Response, Failure> {
     if limit.is_some_and(|limit| !(1..=PAGE_MAX).contains(&limit)) {
@@ -152,28 +149,38 @@ async fn keys(
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
     let count = limit.map_or(SLICE, |limit| limit as usize);
-    let (keys, next) = node.page_with(&prefix, after, count, convert::extended).await?;
+    let prefixes = permissions.narrow(&prefix)?;
+    let (keys, next) = page(&node, &prefixes, after, count).await?;
     if limit.is_some() || next.is_none() {
-        return Ok(Json(ExtendedKeyList { keys, next }).into_response());
+        return Ok(Json(KeyPage::new(keys, next)).into_response());
     }
-    Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(all(node, prefix, keys, next)))
+    Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(all(node, prefixes, keys, next)))
         .into_response())
+}
+
+async fn page(
+    node: &NodeHandle,
+    prefixes: &[String],
+    after: Option<String>,
+    limit: usize,
+) -> Result<(Vec<ExtendedEntry>, Option<String>), Stopped> {
+    scoped::page(node, prefixes, after, limit, convert::extended, |entry| &entry.base.key).await
 }
 
 /// Streams a [`KeyList`] of all matching keys as JSON, starting with `keys` and continuing from the cursor
 /// `next`.
 fn all(
     node: NodeHandle,
-    prefix: String,
+    prefixes: Vec<String>,
     keys: Vec<ExtendedEntry>,
     next: Option<String>,
 ) -> impl Stream<Item = Result<Vec<u8>, Stopped>> {
     let begun = stream::iter([Ok(text(&keys, "{\"keys\":["))]);
     let rest = stream::try_unfold(next, move |next| {
-        let (node, prefix) = (node.clone(), prefix.clone());
+        let (node, prefixes) = (node.clone(), prefixes.clone());
         async move {
             let Some(after) = next else { return Ok(None) };
-            let (keys, next) = node.page_with(&prefix, Some(after), SLICE, convert::extended).await?;
+            let (keys, next) = page(&node, &prefixes, Some(after), SLICE).await?;
             let mut text = if keys.is_empty() { Vec::new() } else { text(&keys, ",") };
             if next.is_none() {
                 text.extend(b"]}");
@@ -226,7 +233,7 @@ async fn key(
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn set_key(
-    State(node): State<NodeHandle>,
+    Attributed(node): Attributed,
     Named(key): Named,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
@@ -271,7 +278,7 @@ async fn set_key(
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn delete_key(
-    State(node): State<NodeHandle>,
+    Attributed(node): Attributed,
     Named(key): Named,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
@@ -305,7 +312,7 @@ async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<J
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn increment(
-    State(node): State<NodeHandle>,
+    Attributed(node): Attributed,
     Named(name): Named,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
@@ -341,7 +348,7 @@ async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn change_set(
-    State(node): State<NodeHandle>,
+    Attributed(node): Attributed,
     Named(name): Named,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,

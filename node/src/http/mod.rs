@@ -33,6 +33,7 @@ mod prometheus;
 mod readiness;
 mod requests;
 mod room;
+mod scoped;
 mod server;
 mod services;
 mod trace;
@@ -55,7 +56,7 @@ use crate::runtime::driver::Acceptor;
 use crate::runtime::gate::{self, Need};
 use crate::trust::KEY;
 use authentication::Caller;
-use authorization::{Permissions, need};
+use authorization::Permissions;
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -170,7 +171,7 @@ async fn middleware(
     let mut caller = authenticator.admit(&access, &head, nodes).await;
     let mut not_ready = None;
     if let (Some(node), Ok(Caller { permissions, .. })) = (syncing, &caller)
-        && permissions.check(need(&method, uri.path())).is_ok()
+        && permissions.check_request(&mut head).await.is_ok()
     {
         let has_token = permissions.token.is_some() && !permissions.is_new;
         let waits = match gate::route_need(method.as_str(), uri.path()) {
@@ -199,7 +200,7 @@ async fn middleware(
         caller => {
             let permissions =
                 caller.as_ref().map_or(Permissions::NOTHING, |caller| caller.permissions.clone());
-            let refusal = permissions.check(need(&head.method, head.uri.path())).err();
+            let refusal = permissions.check_request(&mut head).await.err();
             match refusal.or_else(|| wrong_node(&head.headers, node.as_ref())).or(not_ready) {
                 Some(refusal) => refusal.into_response(),
                 None if permissions.credential.is_some()

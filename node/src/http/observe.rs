@@ -5,9 +5,10 @@
 //! trace records that it missed.
 
 use super::authentication::Authenticator;
-use super::authorization::{Permissions, forbidden, needed_by};
+use super::authorization::Permissions;
 use super::keys::stored;
 use super::problem::{Failure, problem};
+use super::scoped::{self, Redact};
 use super::upgrade::{Socket, close, upgrade};
 use super::{peers, trace};
 use crate::handle::{NodeHandle, SLICE, Stopped};
@@ -92,7 +93,7 @@ async fn observe(
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
     let (remote, permissions) = (upgrade.remote(), upgrade.permissions());
-    let badge = (permissions.role >= Some(Role::Write)).then(|| authenticator.badge());
+    let badge = permissions.can_join().then(|| authenticator.badge());
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
         .write_buffer_size(BUFFER_BYTES)
@@ -203,7 +204,7 @@ impl Observer {
             })
             .await?;
         Ok(Self {
-            node,
+            node: node.with_author(permissions.name()),
             socket,
             authenticator,
             permissions,
@@ -276,7 +277,11 @@ impl Observer {
             return Ok(());
         }
         self.updated = Instant::now();
-        let changed: Vec<(Key, Kind)> = changes.keys.into_keys().collect();
+        let changed: Vec<(Key, Kind)> = changes
+            .keys
+            .into_keys()
+            .filter(|(key, _)| self.permissions.scope.contains(key.as_str()))
+            .collect();
         let (first, rest) = changed.split_at(changed.len().min(SLICE));
         for slice in [first].into_iter().chain(rest.chunks(SLICE)) {
             let Snapshot { at_us, status, members, entries, gone } = self.snapshot(slice).await?;
@@ -290,20 +295,22 @@ impl Observer {
         &mut self,
         after: Option<String>,
     ) -> Result<(Vec<EntryView>, Option<String>), CloseReason> {
-        self.node.page("", after, SLICE).await.map_err(|Stopped| CloseReason::NodeStops)
+        let prefixes = self.permissions.scope.narrow("");
+        let page = scoped::page(&self.node, &prefixes, after, SLICE, |_, entry| entry, |entry| &entry.key);
+        page.await.map_err(|Stopped| CloseReason::NodeStops)
     }
 
     /// Reads the node's status, the members that differ from the observer's list, and the entries for
     /// `changed`.
     async fn snapshot(&mut self, changed: &[(Key, Kind)]) -> Result<Snapshot, CloseReason> {
-        let changed = changed.to_vec();
+        let (changed, scope) = (changed.to_vec(), self.permissions.scope.clone());
         let mut look = self
             .node
             .call(move |driver| {
                 let (entries, gone) = convert::changed(&driver.engine, changed.into_iter());
                 Snapshot {
                     at_us: driver.engine.state().unix(driver.now()).as_micros(),
-                    status: Box::new(status(driver)),
+                    status: Box::new(status(driver).within(&scope)),
                     members: convert::members(&driver.engine, driver.now()),
                     entries,
                     gone,
@@ -360,7 +367,7 @@ impl Observer {
                     // message.
                     Err(TryRecvError::Lagged(missed)) if records.is_empty() => dropped += missed,
                     Err(TryRecvError::Lagged(missed)) => {
-                        self.send_message(&ServerMessage::Trace { records, dropped }).await?;
+                        self.send_records(records, dropped).await?;
                         (records, dropped) = (Vec::new(), missed);
                     }
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
@@ -370,11 +377,19 @@ impl Observer {
                 return Ok(());
             }
             let is_last = records.len() < TRACE_BATCH_MAX;
-            self.send_message(&ServerMessage::Trace { records, dropped }).await?;
+            self.send_records(records, dropped).await?;
             if is_last {
                 return Ok(());
             }
         }
+    }
+
+    async fn send_records(&mut self, records: Vec<TraceRecord>, dropped: u64) -> Result<(), CloseReason> {
+        let records = records.within(&self.permissions.scope);
+        if records.is_empty() && dropped == 0 {
+            return Ok(());
+        }
+        self.send_message(&ServerMessage::Trace { records, dropped }).await
     }
 
     /// Sends the new facts in a `trace` message without records, because released observers reject unknown
@@ -388,6 +403,7 @@ impl Observer {
         let next = trace::facts_after(&self.node, self.fact_count).await;
         let (facts, count) = next.map_err(|Stopped| CloseReason::NodeStops)?;
         self.fact_count = count;
+        let facts = facts.within(&self.permissions.scope);
         if facts.records.is_empty() {
             return Ok(());
         }
@@ -401,10 +417,11 @@ impl Observer {
         match message {
             Some(Ok(Message::Text(text))) => match serde_json::from_str::<TimedRequest>(&text) {
                 Ok(TimedRequest { id, command, ttl_ms, deadline_us }) => {
-                    let (role, needed) =
-                        (self.permissions.role.unwrap_or(Role::Metrics), needed_by(&command));
+                    let role = self.permissions.role.unwrap_or(Role::Metrics);
                     let reply = match command {
-                        _ if role < needed => Reply::Refused(forbidden(role, needed)),
+                        _ if let Err(refusal) = self.permissions.check_command(&command) => {
+                            Reply::Refused(refusal.detail())
+                        }
                         _ if is_late(&self.node, deadline_us).await => {
                             Reply::Refused("the request arrived after its deadline".to_owned())
                         }
@@ -417,9 +434,10 @@ impl Observer {
                             too_many_queries()
                         }
                         Command::Query { at, query } => {
-                            let node = self.node.clone();
-                            self.queries
-                                .spawn(async move { (id, peers::query(&node, &at, query, role).await) });
+                            let (node, scope) = (self.node.clone(), self.permissions.scope.clone());
+                            self.queries.spawn(async move {
+                                (id, peers::query(&node, &at, query, role, &scope).await)
+                            });
                             return Ok(());
                         }
                         Command::Configure { at, changes } => {

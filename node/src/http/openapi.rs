@@ -93,7 +93,7 @@ fn complete(document: &mut Value) {
             may_answer("401", "The cluster has a key, and the request has no valid token");
             may_answer(
                 "403",
-                "The token's role is insufficient or, in a cluster without a key, the request's origin or \
+                "The token's role or scope is insufficient or, in a cluster without a key, the request's origin or \
                  host name is not allowed",
             );
             if takes_body {

@@ -3,13 +3,18 @@
 //! The node calls each member's HTTP API like any other client. It contacts only members, at the addresses in
 //! the member list. Only two kinds of observer input are forwarded: settings, which the member validates, and
 //! keys, which are parsed here first.
+//!
+//! A member receives the observer's role but not its scope, which a released node would ignore. This node therefore
+//! filters every response itself.
 
 use super::config;
+use super::scoped::Redact;
 use super::trace::{self, FactQuery};
 use crate::client::{Client, ClientError, query_value};
 use crate::handle::{NodeHandle, Stopped};
 use crate::observability::trace::is_routine;
 use crate::runtime::clock::is_of_generation;
+use crate::trust::Scope;
 use hyper::{Method, StatusCode};
 use rumormill_api::exact::Reply;
 use rumormill_api::{
@@ -33,9 +38,19 @@ const CLOCK_READINGS: usize = 3;
 /// Maximum plausible clock offset (100 years). A larger one would give meaningless results or overflow.
 const APART_MAX_US: u64 = 100 * 366 * 24 * 3_600 * 1_000_000;
 
-/// Runs a query on the member `at`.
-pub(super) async fn query(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role) -> Reply {
-    shown(if at == node.id() { own(node, query).await } else { elsewhere(node, at, query, role).await })
+/// Runs a query on the member `at`. The caller has checked that any key in the query is in `scope`.
+pub(super) async fn query(
+    node: &NodeHandle,
+    at: &NodeId,
+    query: PeerQuery,
+    role: Role,
+    scope: &Scope,
+) -> Reply {
+    shown(if at == node.id() {
+        own(node, query, scope).await
+    } else {
+        elsewhere(node, at, query, role, scope).await
+    })
 }
 
 /// Changes the settings of the member `at`.
@@ -103,20 +118,21 @@ struct PastExtension {
     facts: Option<FactList>,
 }
 
-fn past(view: PastView, facts: Option<FactList>) -> Value {
-    json(&Extended::new(view, PastExtension { facts }))
+fn past(view: PastView, facts: Option<FactList>, scope: &Scope) -> Value {
+    let view = PastView { records: view.records.within(scope), ..view };
+    json(&Extended::new(view, PastExtension { facts: facts.map(|facts| facts.within(scope)) }))
 }
 
 fn shown(value: Result<Value, String>) -> Reply {
     value.map_or_else(Reply::Refused, |value| Reply::Shown(value.into()))
 }
 
-async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
+async fn own(node: &NodeHandle, query: PeerQuery, scope: &Scope) -> Result<Value, String> {
     let stopped = |error: Stopped| error.to_string();
     Ok(match query {
         PeerQuery::Members => json(&MembersReply {
             members: node.members().await.map_err(stopped)?,
-            status: node.extended_status().await.map_err(stopped)?,
+            status: node.extended_status().await.map_err(stopped)?.within(scope),
         }),
         PeerQuery::Services => {
             json(&InstanceList::new(node.catalog().await.map_err(stopped)?.instances.clone()))
@@ -124,9 +140,12 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
         PeerQuery::Incidents => {
             json(&node.call(|driver| driver.listener.incidents.list()).await.map_err(stopped)?)
         }
-        PeerQuery::Minutes => json(&MinuteList {
-            minutes: node.call(|driver| driver.listener.minutes.all()).await.map_err(stopped)?,
-        }),
+        PeerQuery::Minutes => json(
+            &MinuteList {
+                minutes: node.call(|driver| driver.listener.minutes.all()).await.map_err(stopped)?,
+            }
+            .within(scope),
+        ),
         PeerQuery::ZoneTag => node.zone_tag().into(),
         PeerQuery::Seen { node: writer, generation } => {
             json(&seen_here(node, writer, generation).await.map_err(stopped)?)
@@ -135,12 +154,16 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
             Value::Object(config::configuration(node).await.map_err(|failure| failure.detail())?)
         }
         PeerQuery::Trace { after_us } => {
-            json(&newest(node.trace().await.map_err(stopped)?, after_us, |event| !is_routine(event)))
+            json(&newest(node.trace().await.map_err(stopped)?, after_us, scope, |event| !is_routine(event)))
         }
         PeerQuery::Recent { after_us } => {
-            let records = newest(node.trace().await.map_err(stopped)?, after_us, |_| true);
+            let records = newest(node.trace().await.map_err(stopped)?, after_us, scope, |_| true);
             let facts = trace::facts_since(node, after_us).await.map_err(stopped)?;
-            past(PastView { members: Vec::new(), records, ahead_us: Some(0), within_us: 0 }, Some(facts))
+            past(
+                PastView { members: Vec::new(), records, ahead_us: Some(0), within_us: 0 },
+                Some(facts),
+                scope,
+            )
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
@@ -151,7 +174,7 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
             let members = node.members().await.map_err(stopped)?;
             let records = node.trace().await.map_err(stopped)?;
             let facts = trace::facts_since(node, 0).await.map_err(stopped)?;
-            past(PastView { members, records, ahead_us: Some(0), within_us: 0 }, Some(facts))
+            past(PastView { members, records, ahead_us: Some(0), within_us: 0 }, Some(facts), scope)
         }
         PeerQuery::Arrival { key, after_us } => {
             let records = node.trace().await.map_err(stopped)?;
@@ -163,30 +186,41 @@ async fn own(node: &NodeHandle, query: PeerQuery) -> Result<Value, String> {
     })
 }
 
-async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role) -> Result<Value, String> {
+async fn elsewhere(
+    node: &NodeHandle,
+    at: &NodeId,
+    query: PeerQuery,
+    role: Role,
+    scope: &Scope,
+) -> Result<Value, String> {
     let client = client(node, at, role).await?;
     match query {
         PeerQuery::Members => {
             let MemberList { members } = in_time(at, client.get("members")).await?;
-            Ok(json(&MembersReply { members, status: in_time(at, client.get("status")).await? }))
+            let status: ExtendedStatus = in_time(at, client.get("status")).await?;
+            Ok(json(&MembersReply { members, status: status.within(scope) }))
         }
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<InstanceList>("services")).await?)),
         PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
-        PeerQuery::Minutes => Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?)),
+        PeerQuery::Minutes => {
+            Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?.within(scope)))
+        }
         PeerQuery::ZoneTag => Err("the zone tag is available only from the observed node".to_owned()),
         PeerQuery::Seen { node: writer, generation } => {
             Ok(json(&in_time(at, client.get::<SeenView>(&format!("seen/{writer}/{}", generation.0))).await?))
         }
         PeerQuery::Config => Ok(Value::Object(in_time(at, client.get("config")).await?)),
         PeerQuery::Trace { after_us } => {
-            Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, |event| !is_routine(event))))
+            Ok(json(&newest(trace_of(&client, at, after_us).await?, after_us, scope, |event| {
+                !is_routine(event)
+            })))
         }
         PeerQuery::Recent { after_us } => {
             let ClockRead { ahead_us, within_us } =
                 in_time(at, async { Ok(clock(node, &client).await) }).await??;
-            let records = newest(trace_of(&client, at, after_us).await?, after_us, |_| true);
+            let records = newest(trace_of(&client, at, after_us).await?, after_us, scope, |_| true);
             let facts = facts_of(&client, at, &format!("after_us={after_us}")).await?;
-            Ok(past(PastView { members: Vec::new(), records, ahead_us, within_us }, facts))
+            Ok(past(PastView { members: Vec::new(), records, ahead_us, within_us }, facts, scope))
         }
         PeerQuery::Versions { key } => {
             let key = parsed(&key)?;
@@ -201,7 +235,11 @@ async fn elsewhere(node: &NodeHandle, at: &NodeId, query: PeerQuery, role: Role)
             let MemberList { members } = in_time(at, client.get("members")).await?;
             let records = in_time(at, client.get("trace")).await?;
             let ClockRead { ahead_us, within_us } = clock;
-            Ok(past(PastView { members, records, ahead_us, within_us }, facts_of(&client, at, "").await?))
+            Ok(past(
+                PastView { members, records, ahead_us, within_us },
+                facts_of(&client, at, "").await?,
+                scope,
+            ))
         }
         PeerQuery::Arrival { key, after_us } => {
             let clock = in_time(at, async { Ok(clock(node, &client).await) }).await??;
@@ -380,14 +418,15 @@ fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
     entries.into_iter().map(|entry| (entry.kind, entry.version)).collect()
 }
 
-/// Returns the newest records after `after_us` that satisfy `is_wanted`.
+/// Returns the newest records in `scope` after `after_us` that satisfy `is_wanted`.
 fn newest(
     records: Vec<TraceRecord>,
     after_us: u64,
+    scope: &Scope,
     is_wanted: impl Fn(&TraceEvent) -> bool,
 ) -> Vec<TraceRecord> {
     let is_fresh = |record: &TraceRecord| record.at.as_micros() > after_us && is_wanted(&record.event);
-    let mut records: Vec<_> = records.into_iter().filter(is_fresh).collect();
+    let mut records: Vec<_> = records.within(scope).into_iter().filter(is_fresh).collect();
     records.drain(..records.len().saturating_sub(QUERY_RECORDS_MAX));
     records
 }

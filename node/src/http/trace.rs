@@ -2,10 +2,12 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::authorization::Permissions;
 use super::problem::{Failure, QueryString};
+use super::scoped::Redact;
 use crate::handle::{NodeHandle, Stopped};
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use rumormill_api::FactList;
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, TraceRecord};
@@ -36,9 +38,10 @@ struct TraceQuery {
 ))]
 async fn trace(
     State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
     QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
 ) -> Result<Json<Vec<TraceRecord>>, Failure> {
-    let mut records = node.trace().await?;
+    let mut records = node.trace().await?.within(&permissions.scope);
     records.retain(|record| after_us.is_none_or(|after_us| record.at.as_micros() > after_us));
     Ok(Json(records))
 }
@@ -81,9 +84,10 @@ impl FactQuery {
 ))]
 async fn facts(
     State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
     QueryString(query): QueryString<FactQuery>,
 ) -> Result<Json<FactList>, Failure> {
-    Ok(Json(matching(&node, query).await?))
+    Ok(Json(matching(&node, query).await?.within(&permissions.scope)))
 }
 
 /// Returns the node's retained facts that match a query.

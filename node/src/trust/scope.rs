@@ -1,6 +1,6 @@
 //! The scope of an access token: the keys that it may read and write.
 
-use rumormill_core::store::{KEY_BYTES_MAX, RESERVED_PREFIX};
+use rumormill_core::store::{KEY_BYTES_MAX, Key, RESERVED_PREFIX};
 use std::fmt;
 use std::sync::Arc;
 
@@ -19,7 +19,10 @@ pub enum InvalidScope {
     #[error("a prefix must not be empty; omit it to allow all keys")]
     Empty,
     /// No key can start with one of the prefixes.
-    #[error("a prefix must have at most {KEY_BYTES_MAX} bytes and no control characters")]
+    #[error(
+        "a prefix must be the start of a valid key: at most {KEY_BYTES_MAX} bytes, without control characters, a leading \
+         slash, or an empty, `.` or `..` segment"
+    )]
     Malformed,
     /// This prefix matches reserved keys.
     #[error("the prefix '{0}' matches the reserved keys under '{RESERVED_PREFIX}'; use another one")]
@@ -48,7 +51,8 @@ impl Scope {
             return Err(InvalidScope::Empty);
         }
         for prefix in &prefixes {
-            if prefix.len() > KEY_BYTES_MAX || prefix.contains(char::is_control) {
+            // `app/.` is not a valid key, but `app/.env` is.
+            if Key::new(prefix).is_err() && Key::new(&format!("{prefix}x")).is_err() {
                 return Err(InvalidScope::Malformed);
             }
             if intersection(prefix, RESERVED_PREFIX).is_some() {
@@ -70,7 +74,7 @@ impl Scope {
     }
 
     /// Returns the prefixes to which the scope is limited. The list is empty for [`Scope::ALL`].
-    pub(super) fn prefixes(&self) -> &[String] {
+    pub(crate) fn prefixes(&self) -> &[String] {
         self.0.as_deref().unwrap_or_default()
     }
 
@@ -126,12 +130,14 @@ mod tests {
     fn invalid_prefixes_are_rejected() {
         assert_eq!(scope(&[]), Err(InvalidScope::Empty));
         assert_eq!(scope(&["app/", ""]), Err(InvalidScope::Empty));
-        assert_eq!(scope(&["a\n"]), Err(InvalidScope::Malformed));
+        for malformed in ["a\n", "/app", "app//", "app/../"] {
+            assert_eq!(scope(&[malformed]), Err(InvalidScope::Malformed), "{malformed}");
+        }
         assert_eq!(scope(&[&"a".repeat(KEY_BYTES_MAX + 1)]), Err(InvalidScope::Malformed));
         for reserved in ["r", "rumormill", "rumormill:", "rumormill:revoked:"] {
             assert_eq!(scope(&[reserved]), Err(InvalidScope::Reserved(reserved.to_owned())));
         }
-        assert!(scope(&["rumormill/"]).is_ok());
+        assert!(scope(&["rumormill/", "app/."]).is_ok());
         let many =
             |count: usize, width: usize| Scope::new((0..count).map(|n| format!("{n:0width$}")).collect());
         assert!(many(PREFIXES_MAX, SCOPE_BYTES_MAX / PREFIXES_MAX).is_ok());

@@ -12,6 +12,8 @@ mod keys;
 mod rejections;
 /// Registration, TTL checks and maintenance.
 mod registration;
+/// Tokens that are limited to key prefixes.
+mod scopes;
 /// The settings of the binary.
 mod settings;
 

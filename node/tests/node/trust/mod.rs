@@ -5,6 +5,8 @@
 mod tls;
 /// Permissions and lifetimes of tokens and login codes.
 mod roles;
+/// Tokens that are limited to key prefixes.
+pub(crate) mod scopes;
 /// Authentication of browser clients.
 mod badges;
 /// Certificates in addition to the cluster key.
