@@ -3,6 +3,9 @@
 //!
 //! Most of them were reported against other systems. Those tests cite the original report.
 
+/// Prefix deletes, binary values, aliases, progress and scoped tokens.
+mod everyday;
+
 use super::{
     Process, Running, begun, client, fails, free_ports, output, rumormill, signal, succeeds, terminate, text,
     until, with_files,

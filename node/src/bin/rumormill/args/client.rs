@@ -7,6 +7,7 @@ use rumormill_core::Health;
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::write::OWN_PREFIX;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -18,6 +19,7 @@ pub(crate) enum ClientCommand {
     /// List the cluster members known to a node
     Members(Target),
     /// List keys and their values
+    #[command(visible_aliases = ["ls", "list"], after_help = "Aliases: ls, list")]
     Keys {
         /// Include only keys with this prefix
         #[arg(default_value = "")]
@@ -33,36 +35,52 @@ pub(crate) enum ClientCommand {
         /// Do not print a trailing newline
         #[arg(short = 'n', long)]
         no_newline: bool,
+        /// Write the exact bytes of the value, without a trailing newline. Use this for binary values
+        #[arg(long, conflicts_with = "json")]
+        raw: bool,
         #[command(flatten)]
         target: Target,
     },
     /// Set a key and replicate it to all nodes
     #[command(
-        after_help = "Examples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
-                      rumormill set motd - < motd.txt"
+        visible_alias = "put",
+        after_help = "Alias: put\n\nExamples:\n  rumormill set app/mode dark\n  rumormill set app/limits '{\"max\": 5}' --value-json\n  \
+                      rumormill set motd - < motd.txt\n  rumormill set app/logo - --bytes < logo.png"
     )]
     Set {
         /// Key to write
         #[arg(value_parser = key)]
         key: String,
-        /// New value, stored as a string unless --value-json is given. Use `-` to read it from stdin
+        /// New value, stored as a string unless --value-json or --bytes is given. Use `-` to read it from stdin
         #[arg(allow_hyphen_values = true)]
         value: String,
         /// Parse the value as JSON
         #[arg(long)]
         value_json: bool,
+        /// Store the exact bytes as a binary value, which `get --raw` returns
+        #[arg(long, conflicts_with = "value_json")]
+        bytes: bool,
         /// Expire the key after this many milliseconds, unless it is set again
         #[arg(long, value_name = "MS")]
         ttl_ms: Option<u64>,
         #[command(flatten)]
         target: Target,
     },
-    /// Delete a key. A concurrent write on another node survives the delete
-    #[command(after_help = "Examples:\n  rumormill del app/mode")]
+    /// Delete a key, or all keys with a prefix. A concurrent write on another node survives the delete
+    #[command(visible_aliases = ["delete", "rm"], after_help = "Aliases: delete, rm\n\nExamples:\n  rumormill del app/mode\n  rumormill del --prefix app/ --yes")]
     Del {
         /// Key to delete
-        #[arg(value_parser = key)]
-        key: String,
+        #[arg(value_parser = key, required_unless_present = "prefix", conflicts_with_all = ["prefix", "force"])]
+        key: Option<String>,
+        /// Delete all keys with this prefix, after a confirmation. The keys are deleted one by one, not atomically
+        #[arg(long, value_parser = deleted_prefix)]
+        prefix: Option<String>,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+        /// Delete the prefix even if the node is known to be missing data. The missing keys are not deleted
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         target: Target,
     },
@@ -97,7 +115,7 @@ pub(crate) enum ClientCommand {
     Keyring(Target),
     /// Permanently revoke a token on all nodes
     Revoke {
-        /// Token to revoke, or its ID (the second-to-last dot-separated field)
+        /// Token to revoke, or its ID (the sixth dot-separated field)
         #[arg(value_name = "TOKEN")]
         revoked: String,
         #[command(flatten)]
@@ -331,6 +349,15 @@ pub(crate) struct Target {
 /// Validates a key before it is put into a URL path, because proxies normalise segments such as `..`.
 fn key(text: &str) -> Result<String, InvalidKey> {
     Key::new(text).map(|key| key.as_str().to_owned())
+}
+
+/// Validates a prefix to delete. An empty one is rejected because an unset shell variable would delete every key.
+fn deleted_prefix(text: &str) -> Result<String, String> {
+    match text {
+        "" => Err("must not be empty, because that would delete every key".to_owned()),
+        _ if text.starts_with(OWN_PREFIX) => Err(format!("keys that start with '{OWN_PREFIX}' are reserved")),
+        _ => Ok(text.to_owned()),
+    }
 }
 
 fn integer(text: &str) -> Result<i64, String> {

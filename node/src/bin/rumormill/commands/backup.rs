@@ -1,35 +1,29 @@
 //! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
 //! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
 
-use super::connect::{Method, client, explain, print_json};
+use super::connect::{CONCURRENCY, Method, client, explain, list, print_json, wait_for_sync};
 use crate::args::{BackupArgs, RestoreArgs};
 use crate::support::exit::Exit;
 use crate::support::input;
 use crate::support::output::print;
+use crate::support::terminal::Progress;
 use anyhow::{bail, ensure};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
 use rumormill_api::exact::{Json, SetBody, SetChange};
-use rumormill_api::{CounterBody, EntryExtension, Extended, ExtendedStatus, RevokeBody, SetKind, StatusView};
+use rumormill_api::{CounterBody, EntryExtension, Extended, RevokeBody, SetKind, StatusView};
+use rumormill_core::Kind;
 use rumormill_core::store::{self, Key};
-use rumormill_core::{Generation, Kind};
-use rumormill_node::SyncState;
-use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::client::{Client, ClientError, key_path};
 use rumormill_node::trust::{REVOKED_PREFIX, TokenId};
 use rumormill_node::write::OWN_PREFIX;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::HashMap;
+use std::io::{IsTerminal, stdout};
 use std::path::Path;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use tokio::time::sleep;
+use std::time::{SystemTime, UNIX_EPOCH};
 use tracing::warn;
-
-/// Number of keys per listing request: about half a megabyte of small entries.
-const PAGE: u32 = 5_000;
-
-/// Number of concurrent writes during a restore.
-const CONCURRENCY: usize = 32;
 
 /// Number of attempts to restore a key that another client keeps changing.
 const TRIES: usize = 5;
@@ -39,10 +33,6 @@ const ERRORS_MAX: usize = 10;
 
 /// Backups with at least this many keys are compared with one full listing instead of one read per key.
 const LISTED_MIN: usize = 100;
-
-/// How long both commands wait for the node's first sync, and how often they poll.
-const READY_WAIT: Duration = Duration::from_secs(10);
-const READY_PAUSE: Duration = Duration::from_millis(100);
 
 /// One entry of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -72,13 +62,6 @@ struct EntryView {
     binary: bool,
 }
 
-/// One page of a key listing.
-#[derive(Deserialize)]
-struct KeyList {
-    keys: Vec<EntryView>,
-    next: Option<String>,
-}
-
 impl Line {
     /// Returns the token that this line revokes, if it is a revocation.
     fn revoked_token(&self) -> Option<TokenId> {
@@ -100,8 +83,19 @@ enum Restored {
 
 pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
-    let generation = wait_for_sync(&client, "back up", args.force).await?;
+    // On a terminal, the output itself shows the progress.
+    let progress = (!stdout().is_terminal()).then(|| Progress::start("backing up", None));
+    let before = wait_for_sync(&client, "back up", args.force).await?;
+    let scope = before.extension.scope;
+    if let Some(scope) = &scope
+        && !scope.iter().any(|prefix| args.prefix.starts_with(prefix))
+    {
+        warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
+    }
     let export = |keys: Vec<EntryView>| {
+        if let Some(progress) = &progress {
+            progress.advance(keys.len());
+        }
         let mut lines = String::new();
         for EntryView { key, kind, value, expires_us, binary, .. } in keys {
             lines += &(serde_json::to_string(&Line { key, kind, value, expires_us, binary })? + "\n");
@@ -109,11 +103,14 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
         print(&lines)
     };
     let mut revocations = Vec::new();
-    list(&client, REVOKED_PREFIX, |keys| {
-        revocations.extend(keys);
-        Ok(())
-    })
-    .await?;
+    // A scoped token cannot read revocations.
+    if args.revocations || scope.is_none() {
+        list(&client, REVOKED_PREFIX, |keys: Vec<EntryView>| {
+            revocations.extend(keys);
+            Ok(())
+        })
+        .await?;
+    }
     if args.revocations {
         export(revocations)?;
     } else if !revocations.is_empty() {
@@ -124,65 +121,17 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
              use --revocations to include them"
         );
     }
-    list(&client, &args.prefix, |mut keys| {
+    list(&client, &args.prefix, |mut keys: Vec<EntryView>| {
         keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
         export(keys)
     })
     .await?;
     let status: StatusView = client.get("status").await.map_err(explain)?;
     ensure!(
-        status.generation == generation,
+        status.generation == before.base.generation,
         "the node restarted during the backup; discard the output and retry"
     );
     Ok(())
-}
-
-/// Waits briefly until the node has a complete store, and returns its generation.
-///
-/// With `force`, a node that is ready but still missing data is accepted.
-async fn wait_for_sync(client: &Client, operation: &str, force: bool) -> anyhow::Result<Generation> {
-    let started = Instant::now();
-    loop {
-        let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
-        let reason = match status.extension.sync {
-            Some(sync) if sync.state == SyncState::Synced => return Ok(status.base.generation),
-            Some(sync) if sync.ready && force => {
-                warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
-                return Ok(status.base.generation);
-            }
-            Some(sync) if sync.state == SyncState::Incomplete => bail!(
-                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
-                 --force to continue anyway (see also `rumormill accept-loss --help`)"
-            ),
-            Some(sync) => format!("the node is {sync}"),
-            // Versions before 0.2.0 report only readiness.
-            None => match client.readiness().await.map_err(explain)? {
-                Ok(()) => return Ok(status.base.generation),
-                Err(reason) => reason,
-            },
-        };
-        ensure!(
-            started.elapsed() <= READY_WAIT,
-            "cannot {operation}: {reason}; retry later, or use another node with --url"
-        );
-        sleep(READY_PAUSE).await;
-    }
-}
-
-/// Passes all entries with the prefix to `take`, one result page at a time.
-async fn list(
-    client: &Client,
-    prefix: &str,
-    mut take: impl FnMut(Vec<EntryView>) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let mut from = String::new();
-    loop {
-        let path = format!("keys?prefix={}&limit={PAGE}{from}", query_value(prefix));
-        let KeyList { keys, next } = client.get(&path).await.map_err(explain)?;
-        take(keys)?;
-        let Some(next) = next else { return Ok(()) };
-        from = format!("&after={}", query_value(&next));
-    }
 }
 
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is
@@ -194,6 +143,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let lines = input::read(path).and_then(|text| parsed(&text));
     let lines = lines.map_err(|why| Exit::usage(format!("{name}: {why}; nothing was written")))?;
     let (client, all) = (client(target)?, lines.len());
+    let progress = Progress::start("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
     let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
     let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
@@ -207,6 +157,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let (mut written, mut replaced, mut kept, mut ended, mut refused) =
         (0_usize, 0_usize, 0_usize, 0_usize, 0_usize);
     while let Some((restored, key)) = done.next().await {
+        progress.advance(1);
         match restored {
             Ok(Restored::Written) => written += 1,
             Ok(Restored::Replaced) => replaced += 1,
@@ -233,6 +184,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
             }
         }
     }
+    drop(progress);
     if target.json {
         let mut counts = json!({ "written": written, "kept": kept, "ended": ended, "refused": refused });
         if *overwrite {
@@ -327,7 +279,7 @@ fn checked(mut line: Line) -> Result<Line, String> {
 /// Returns all entries of the node, by key.
 async fn existing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
     let mut all = HashMap::new();
-    list(client, "", |keys| {
+    list(client, "", |keys: Vec<EntryView>| {
         // If concurrent writes gave a key two kinds, reads return the first.
         for entry in keys {
             all.entry(entry.key.clone()).or_insert(entry);

@@ -1,20 +1,22 @@
 //! The commands that send requests to a running node. They print a table or, with `--json`, the node's JSON
 //! response.
 
+mod delete;
+
 use super::connect::{Method, client, explain, plain, print_json};
 use super::{backup, keyring, owners, service};
 use crate::args::{ClientCommand, Target};
 use crate::automation::{exec, render, subscription};
 use crate::support::exit::Exit;
 use crate::support::input;
-use crate::support::output::{print, table, unread};
-use anyhow::anyhow;
+use crate::support::output::{print, print_bytes, table, unread};
+use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
 use rumormill_api::{
-    CapacityLevel, CapacityView, CounterBody, CounterView, DeleteView, DiskView, DnsView, ExtendedStatus,
-    JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind, StatusView, StoreView,
-    SyncView,
+    CapacityLevel, CapacityView, CounterBody, CounterView, DiskView, DnsView, EntryExtension, Extended,
+    ExtendedStatus, JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind,
+    StatusView, StoreView, SyncView,
 };
 use rumormill_core::{Generation, Kind};
 use rumormill_node::SyncState;
@@ -42,12 +44,20 @@ pub(crate) async fn run(ask: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Status(target) => status(&target).await,
         ClientCommand::Members(target) => members(&target).await,
         ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
-        ClientCommand::Get { key, no_newline, target } => get(&key, no_newline, &target).await,
-        ClientCommand::Set { key, value, value_json, ttl_ms, target } => {
+        ClientCommand::Get { key, no_newline, raw, target } => get(&key, no_newline, raw, &target).await,
+        ClientCommand::Set { key, value, bytes: true, ttl_ms, target, .. } => {
+            let value =
+                if value == "-" { input::binary_value().map_err(Exit::usage)? } else { value.into_bytes() };
+            set_bytes(&key, &value, ttl_ms, &target).await
+        }
+        ClientCommand::Set { key, value, value_json, ttl_ms, target, bytes: false } => {
             let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
             set(&key, &value, value_json, ttl_ms, &target).await
         }
-        ClientCommand::Del { key, target } => delete(&key, &target).await,
+        ClientCommand::Del { key: Some(key), target, .. } => delete::one(&key, &target).await,
+        ClientCommand::Del { key: None, prefix, yes, force, target } => {
+            delete::all(&prefix.expect("clap requires a key or a prefix"), yes, force, &target).await
+        }
         ClientCommand::Incr { counter, by, target } => increment(&counter, by, &target).await,
         ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
         ClientCommand::Watch(args) => tokio::select! {
@@ -88,14 +98,21 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
     let (store, done) = (&status.store, &status.totals);
+    let (entries, capacity) = match &extension.scope {
+        Some(scope) => (
+            "unknown number of".to_owned(),
+            format!("not reported to a token that is limited to '{}'", scope.join("', '")),
+        ),
+        None => (store.keys.to_string(), capacity(store, extension.capacity.as_ref())),
+    };
     let rows = [
         ("node", status.node.to_string()),
         ("cluster", status.cluster.clone()),
         ("status", status.status.to_string()),
         ("address", status.address.clone().unwrap_or_else(|| "none (cannot be dialled)".to_owned())),
         ("members", members.join(", ")),
-        ("store", format!("{} entries, {} writes seen, hash {}", store.keys, store.version, store.hash)),
-        ("capacity", capacity(store, extension.capacity.as_ref())),
+        ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
+        ("capacity", capacity),
         ("sync", extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), sync)),
         ("repair", repair(store)),
         ("disk", disk(status.disk.as_ref())),
@@ -257,13 +274,24 @@ async fn print_response(path: &str, target: &Target) -> anyhow::Result<()> {
     print_json(&client(target)?.get::<Json>(path).await.map_err(explain)?)
 }
 
-async fn get(key: &str, no_newline: bool, target: &Target) -> anyhow::Result<()> {
+async fn get(key: &str, no_newline: bool, raw: bool, target: &Target) -> anyhow::Result<()> {
     let path = format!("keys/{}", key_path(key));
     if target.json {
         return print_response(&path, target).await;
     }
-    let entry: EntryView = client(target)?.get(&path).await.map_err(explain)?;
-    print(&format!("{}{}", plain(&entry.value), if no_newline { "" } else { "\n" }))
+    let response: Json = client(target)?.get(&path).await.map_err(explain)?;
+    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
+    let entry: EntryView =
+        serde_json::from_str(response.0.get()).context("the node sent an invalid entry")?;
+    if serde_json::from_str::<EntryExtension>(response.0.get())?.binary {
+        if raw {
+            return print_bytes(&serde_json::from_str::<Vec<u8>>(entry.value.0.get())?);
+        }
+        eprintln!(
+            "note: the value is binary and is shown as a list of bytes; use --raw to get the bytes themselves"
+        );
+    }
+    print(&format!("{}{}", plain(&entry.value), if no_newline || raw { "" } else { "\n" }))
 }
 
 async fn set(
@@ -291,16 +319,13 @@ async fn set(
     }
 }
 
-async fn delete(key: &str, target: &Target) -> anyhow::Result<()> {
+async fn set_bytes(key: &str, bytes: &[u8], ttl_ms: Option<u64>, target: &Target) -> anyhow::Result<()> {
+    let body = SetBody { value: Json(to_raw_value(bytes)?), ttl_ms, kind: SetKind::Register };
+    let mut body = Extended::new(body, EntryExtension::default());
+    body.extension.binary = true;
     let path = format!("keys/{}", key_path(key));
-    let gone: DeleteView = client(target)?.send(Method::DELETE, &path, None::<&()>).await.map_err(explain)?;
-    if target.json {
-        print_json(&gone)
-    } else if gone.deleted {
-        print(&format!("{} was deleted\n", gone.key))
-    } else {
-        print(&format!("{} does not exist\n", gone.key))
-    }
+    let entry: Json = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
+    if target.json { print_json(&entry) } else { print(&format!("{key} = {} bytes\n", bytes.len())) }
 }
 
 async fn increment(counter: &str, by: i64, target: &Target) -> anyhow::Result<()> {

@@ -1,13 +1,30 @@
-//! Helpers shared by the client commands: client construction, error hints and output formatting.
+//! Helpers shared by the client commands: client construction, listings, error hints and output formatting.
 
 use crate::args::Target;
 use crate::support::exit::Exit;
 use crate::support::key_file;
 use crate::support::output::print;
-use anyhow::anyhow;
+use anyhow::{anyhow, bail, ensure};
+use rumormill_api::ExtendedStatus;
 use rumormill_api::exact::Json;
-use rumormill_node::client::{Client, ClientError};
+use rumormill_api::http::KeyPage;
+use rumormill_node::SyncState;
+use rumormill_node::client::{Client, ClientError, query_value};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+use tracing::warn;
+
+/// Number of keys per listing request: about half a megabyte of small entries.
+const PAGE: u32 = 5_000;
+
+/// Number of concurrent requests of a command that writes many keys.
+pub(crate) const CONCURRENCY: usize = 32;
+
+/// How long a command waits for the node's first sync, and how often it polls.
+const READY_WAIT: Duration = Duration::from_secs(10);
+const READY_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) type Method = hyper::Method;
 
@@ -41,6 +58,58 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
         ClientError::Url { .. } => Exit::usage(format!("--url: {error}")),
         ClientError::Token => Exit::usage(format!("--token: {error}")),
         _ => error.into(),
+    }
+}
+
+/// Waits briefly until the node has a complete store, and returns its status.
+///
+/// With `force`, a node that is ready but still missing data is accepted.
+pub(crate) async fn wait_for_sync(
+    client: &Client,
+    operation: &str,
+    force: bool,
+) -> anyhow::Result<ExtendedStatus> {
+    let started = Instant::now();
+    loop {
+        let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+        let reason = match &status.extension.sync {
+            Some(sync) if sync.state == SyncState::Synced => return Ok(status),
+            Some(sync) if sync.ready && force => {
+                warn!(target: "rumormill::backup", "the node is {sync}, so data is missing; continuing because of --force");
+                return Ok(status);
+            }
+            Some(sync) if sync.state == SyncState::Incomplete => bail!(
+                "cannot {operation}: the node is {sync}, so data is missing; use another node with --url, or \
+                 --force to continue anyway (see also `rumormill accept-loss --help`)"
+            ),
+            Some(sync) => format!("the node is {sync}"),
+            // Versions before 0.2.0 report only readiness.
+            None => match client.readiness().await.map_err(explain)? {
+                Ok(()) => return Ok(status),
+                Err(reason) => reason,
+            },
+        };
+        ensure!(
+            started.elapsed() <= READY_WAIT,
+            "cannot {operation}: {reason}; retry later, or use another node with --url"
+        );
+        sleep(READY_PAUSE).await;
+    }
+}
+
+/// Passes all entries with the prefix to `take`, one result page at a time.
+pub(crate) async fn list<E: DeserializeOwned>(
+    client: &Client,
+    prefix: &str,
+    mut take: impl FnMut(Vec<E>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut from = String::new();
+    loop {
+        let path = format!("keys?prefix={}&limit={PAGE}{from}", query_value(prefix));
+        let KeyPage { keys, next, .. } = client.get(&path).await.map_err(explain)?;
+        take(keys)?;
+        let Some(next) = next else { return Ok(()) };
+        from = format!("&after={}", query_value(&next));
     }
 }
 

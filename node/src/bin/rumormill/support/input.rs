@@ -1,6 +1,7 @@
-//! Reads text from user-supplied files and from stdin. The path `-` means stdin.
+//! Reads user-supplied files and stdin. The path `-` means stdin.
 
 use rumormill_api::{decode_text, read_text};
+use rumormill_core::store::VALUE_BYTES_MAX;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -30,18 +31,28 @@ pub(crate) fn value() -> Result<String, String> {
     Ok(text)
 }
 
+/// Reads a binary value from stdin. It stops after one byte too many, so that an endless input is rejected too.
+pub(crate) fn binary_value() -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = io::stdin().lock().take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes);
+    if read.map_err(|error| format!("failed to read stdin: {error}"))? > VALUE_BYTES_MAX {
+        return Err(format!("stdin is too large: a value can have at most {VALUE_BYTES_MAX} bytes"));
+    }
+    Ok(bytes)
+}
+
 /// Decodes a value. A zero in the first two bytes indicates UTF-16 only if the result looks like text, because a
 /// wrong guess would store a different value.
 fn decode_value(bytes: Vec<u8>) -> Result<String, String> {
-    let decoded = decode_text(&bytes).map_err(|error| format!("stdin: {error}"));
+    let decoded =
+        decode_text(&bytes).map_err(|error| format!("stdin: {error}; to store binary data, pass --bytes"));
     let is_text = |text: &String| {
         bytes.len().is_multiple_of(2) && text.chars().all(|c| c.is_whitespace() || !c.is_control())
     };
     if !bytes.iter().take(2).any(|byte| *byte == 0) || decoded.as_ref().is_ok_and(is_text) {
         return decoded;
     }
-    String::from_utf8(bytes)
-        .map_err(|_| "stdin is not text; write binary values through the HTTP API".to_owned())
+    String::from_utf8(bytes).map_err(|_| "stdin is not text; pass --bytes to store a binary value".to_owned())
 }
 
 fn stdin() -> io::Result<Vec<u8>> {

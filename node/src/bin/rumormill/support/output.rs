@@ -82,8 +82,13 @@ fn colour(word: &str) -> Style {
 /// Writes `text` to stdout and flushes it. Exits with status 0 if the reader has closed the pipe, as `head`
 /// does.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
+    print_bytes(text.as_bytes())
+}
+
+/// Like [`print`](fn@print), but for binary data.
+pub(crate) fn print_bytes(bytes: &[u8]) -> anyhow::Result<()> {
     let mut out = stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         outcome => outcome.context("failed to write to stdout"),
     }

@@ -1,0 +1,87 @@
+//! `rumormill del`. A prefix is deleted key by key, which needs no route of its own and works with all releases.
+
+use crate::args::Target;
+use crate::commands::connect::{CONCURRENCY, Method, client, explain, list, print_json, wait_for_sync};
+use crate::support::output::print;
+use crate::support::terminal::{Progress, confirm};
+use anyhow::bail;
+use futures_util::{StreamExt, stream};
+use rumormill_api::DeleteView;
+use rumormill_node::client::{Client, ClientError, key_path};
+use rumormill_node::write::OWN_PREFIX;
+use serde::Deserialize;
+use serde_json::json;
+
+/// Maximum number of keys that are listed before the confirmation prompt.
+const SHOWN_MAX: usize = 10;
+
+async fn delete(client: &Client, key: &str) -> Result<DeleteView, ClientError> {
+    client.send(Method::DELETE, &format!("keys/{}", key_path(key)), None::<&()>).await
+}
+
+pub(super) async fn one(key: &str, target: &Target) -> anyhow::Result<()> {
+    let gone = delete(&client(target)?, key).await.map_err(explain)?;
+    if target.json {
+        print_json(&gone)
+    } else if gone.deleted {
+        print(&format!("{} was deleted\n", gone.key))
+    } else {
+        print(&format!("{} does not exist\n", gone.key))
+    }
+}
+
+pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -> anyhow::Result<()> {
+    let client = client(target)?;
+    let keys = names(&client, prefix, force).await?;
+    if !keys.is_empty() && !yes {
+        keys.iter().take(SHOWN_MAX).for_each(|key| eprintln!("  {key}"));
+        if keys.len() > SHOWN_MAX {
+            eprintln!("  and {} more", keys.len() - SHOWN_MAX);
+        }
+        confirm(&format!("delete {} with the prefix '{prefix}'", count(keys.len())))?;
+    }
+    let progress = Progress::start("deleting", Some(keys.len()));
+    let mut results = stream::iter(&keys).map(|key| delete(&client, key)).buffer_unordered(CONCURRENCY);
+    let mut deleted = 0;
+    while let Some(result) = results.next().await {
+        match result {
+            Ok(gone) => deleted += usize::from(gone.deleted),
+            // The other requests in progress may still take effect.
+            Err(error) => bail!(
+                "{}; stopped after deleting {deleted} of {}; run the command again to resume",
+                explain(error),
+                count(keys.len())
+            ),
+        }
+        progress.advance(1);
+    }
+    drop(progress);
+    if target.json {
+        return print_json(&json!({ "prefix": prefix, "deleted": deleted }));
+    }
+    print(&format!("{} deleted\n", count(deleted)))
+}
+
+/// Returns the keys with the prefix, except the reserved ones.
+async fn names(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
+    #[derive(Deserialize)]
+    struct Named {
+        key: String,
+    }
+    let progress = Progress::start("listing", None);
+    wait_for_sync(client, "delete a prefix", force).await?;
+    let mut keys = Vec::new();
+    list(client, prefix, |entries: Vec<Named>| {
+        progress.advance(entries.len());
+        keys.extend(entries.into_iter().map(|entry| entry.key).filter(|key| !key.starts_with(OWN_PREFIX)));
+        Ok(())
+    })
+    .await?;
+    // Concurrent writes can give a key several entries.
+    keys.dedup();
+    Ok(keys)
+}
+
+fn count(keys: usize) -> String {
+    format!("{keys} {}", if keys == 1 { "key" } else { "keys" })
+}

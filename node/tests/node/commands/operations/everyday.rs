@@ -1,0 +1,153 @@
+use crate::commands::fixture::Fixture;
+use crate::commands::{fails, signal};
+use rustix::process::Signal;
+use std::fs;
+
+/// Returns a backup with `count` keys under `app/`.
+fn backup(count: usize) -> String {
+    (0..count).map(|n| format!("{{\"key\":\"app/{n}\",\"kind\":\"register\",\"value\":{n}}}\n")).collect()
+}
+
+fn key_count(fixture: &Fixture, prefix: &str) -> usize {
+    fixture.node.request(&["keys", prefix])["keys"].as_array().expect("a list").len()
+}
+
+#[test]
+fn prefix_delete_removes_all_kinds_and_nothing_else() {
+    let fixture = Fixture::new("delete-prefix", "");
+    fixture.write("backup", &backup(100));
+    fixture.run("rumormill restore backup; rumormill incr 'app/a b?%'; for k in app apple rule; do rumormill set $k 1; done");
+    fixture.run("rumormill revoke AAAAAAAAAAA");
+    fixture.fails(
+        "echo y | rumormill del --prefix app/",
+        2,
+        "refusing to delete 101 keys with the prefix 'app/'",
+    );
+    assert_eq!(key_count(&fixture, "app/"), 101);
+    assert_eq!(fixture.run("rumormill del --prefix app/ --yes"), "101 keys deleted\n");
+    assert_eq!(fixture.run("rumormill del --prefix app/"), "0 keys deleted\n");
+    assert_eq!(fixture.node.request(&["del", "--prefix", "r", "-y"])["deleted"], 1);
+    assert_eq!([key_count(&fixture, "app"), key_count(&fixture, "rumormill:")], [2, 1]);
+}
+
+#[test]
+fn prefix_delete_rejects_dangerous_arguments() {
+    fails(&["del", "--prefix", "", "--yes"], 2, &["--prefix", "every key"]);
+    fails(&["del", "--prefix", "rumormill:revoked:", "--yes"], 2, &["--prefix", "reserved"]);
+    fails(&["del", "key", "--prefix", "app/"], 2, &["cannot be used with"]);
+    fails(&["del"], 2, &["<KEY>"]);
+}
+
+/// `script` provides the terminal.
+#[test]
+#[cfg(target_os = "linux")]
+fn prefix_delete_asks_for_confirmation_on_a_terminal() {
+    let fixture = Fixture::new("delete-prompt", "");
+    fixture.write("backup", &backup(12));
+    fixture.run("rumormill restore backup");
+    for (reply, outcome, left) in
+        [("", "cancelled", 12), ("no", "cancelled", 12), ("y", "12 keys deleted", 0)]
+    {
+        let screen =
+            fixture.run(&format!("echo {reply} | script -qc 'rumormill del --prefix app/' /dev/null"));
+        for part in ["  app/0", "and 2 more", "delete 12 keys with the prefix 'app/'? [y/N]", outcome] {
+            assert!(screen.contains(part), "{part} in {screen}");
+        }
+        assert_eq!(key_count(&fixture, "app/"), left);
+    }
+}
+
+/// Pausing the node makes each operation last until its progress has appeared.
+#[test]
+#[cfg(target_os = "linux")]
+fn slow_operations_show_progress_on_a_terminal() {
+    let fixture = Fixture::new("progress", "");
+    let node = fixture.node.running.0.id();
+    let resume_after = |progress: &str| {
+        fixture.wait_for_text("out", &format!("{progress}\r"));
+        signal(Signal::CONT, node);
+        fixture.wait_for_text("out", "finished");
+        let erased = format!("\r{}", " ".repeat(progress.len()));
+        assert!(fixture.read("out").contains(&erased), "{:?}", fixture.read("out"));
+        fixture.write("out", "");
+    };
+    fixture.write("backup", &backup(3));
+    for (command, progress) in
+        [("restore backup", "restoring: 0 of 3 keys (0%)"), ("backup > copy", "backing up: 0 keys")]
+    {
+        signal(Signal::STOP, node);
+        let _running = fixture
+            .spawn(&format!("script -qfec 'rumormill {command} && echo finished' /dev/null </dev/null"));
+        resume_after(progress);
+    }
+    assert_eq!(fixture.read("copy"), backup(3));
+
+    let _running = fixture.spawn(
+        "(until [ -e confirmed ]; do sleep 0.05; done; echo y) | \
+         script -qfec 'rumormill del --prefix app/ && echo finished' /dev/null",
+    );
+    fixture.wait_for_text("out", "[y/N]");
+    signal(Signal::STOP, node);
+    fixture.write("confirmed", "");
+    resume_after("deleting: 0 of 3 keys (0%)");
+
+    let paused = format!("kill -STOP {node}; (sleep 2; kill -CONT {node}) & rumormill restore backup 2>&1");
+    assert!(!fixture.run(&paused).contains("restoring"), "a pipe receives no progress");
+}
+
+#[test]
+fn binary_values_round_trip_exactly() {
+    let fixture = Fixture::new("binary-values", "");
+    let largest: Vec<u8> = (0..=255).cycle().take(64 * 1_024).collect();
+    for value in [&b""[..], b"text\r\n", b"\xff\xfe\0a\0\n", &largest] {
+        fs::write(fixture.folder.join("in"), value).expect("write the input");
+        let printed = fixture.run("rumormill set blob - --bytes < in; rumormill get blob --raw > copy");
+        assert_eq!(printed, format!("blob = {} bytes\n", value.len()));
+        assert_eq!(fs::read(fixture.folder.join("copy")).expect("read the output"), value);
+    }
+    assert!(fixture.run("rumormill get blob 2>&1 >/dev/null").contains("--raw"));
+    fixture.fails("rumormill set blob - --bytes < /dev/zero", 2, "at most 65536 bytes");
+    fixture.fails("rumormill set blob - < in", 2, "--bytes");
+    assert_eq!(fixture.run("rumormill set t text >/dev/null; rumormill get t --raw"), "text");
+    assert_eq!(
+        fixture.run("rumormill set j '[0,1]' --value-json >/dev/null; rumormill get j --raw"),
+        "[0,1]"
+    );
+}
+
+#[test]
+fn aliases_run_their_commands() {
+    let fixture = Fixture::new("aliases", "");
+    assert_eq!(fixture.run("rumormill put a 1; rumormill put b 2"), "a = 1\nb = 2\n");
+    for alias in ["ls", "list"] {
+        assert_eq!(fixture.node.request(&[alias]), fixture.node.request(&["keys"]));
+    }
+    assert_eq!(fixture.run("rumormill rm a; rumormill delete b"), "a was deleted\nb was deleted\n");
+}
+
+#[test]
+fn commands_work_with_a_scoped_token() {
+    let fixture = Fixture::new("scoped-commands", "");
+    fixture.run(
+        "rumormill set apple 1; rumormill token --role write --name bot --prefix app/ --prefix web/ > token",
+    );
+    let as_bot = |script: &str| format!("export RUMORMILL_TOKEN=$(cat token); {script}");
+    fixture.run(&as_bot("rumormill set app/a 1; rumormill set web/a 2; rumormill backup > backup 2> log"));
+    assert!(fixture.read("backup").lines().count() == 2 && fixture.read("log").contains("token's scope"));
+    fixture.fails(&as_bot("rumormill get apple"), 1, "outside the token's scope");
+    fixture.fails(&as_bot("rumormill backup --revocations"), 1, "outside the token's scope");
+    assert!(fixture.run(&as_bot("rumormill status")).contains("limited to 'app/', 'web/'"));
+    assert_eq!(fixture.run(&as_bot("rumormill del --prefix app --yes")), "1 key deleted\n");
+    assert!(fixture.run(&as_bot("rumormill restore backup")).starts_with("1 keys written"));
+    fixture.write("template", "{{ keys('') | length }}");
+    assert_eq!(fixture.run(&as_bot("rumormill render template -")).trim(), "2");
+    assert_eq!(key_count(&fixture, ""), 3);
+}
+
+#[test]
+fn token_command_rejects_invalid_names_and_scopes() {
+    fails(&["token", "--name", "two words"], 2, &["--name", "ASCII letters"]);
+    fails(&["token", "--role", "admin", "--prefix", "app/"], 2, &["--prefix", "read or write"]);
+    fails(&["token", "--prefix", ""], 2, &["--prefix", "must not be empty"]);
+    fails(&["token", "--prefix", "rumormill:"], 2, &["--prefix", "reserved"]);
+}
