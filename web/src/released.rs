@@ -96,6 +96,6 @@ fn released_recording_keeps_every_event() {
 
     let recording =
         Recording::open(1, "recording.jsonl".into(), text.as_bytes()).expect("failed to open the recording");
-    let facts = recording.facts();
+    let facts = recording.summary();
     assert_eq!((facts.names.len(), facts.records, &facts.gaps), (5, lines.len() as u64, &Vec::new()));
 }

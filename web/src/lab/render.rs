@@ -360,12 +360,14 @@ fn hint(view: &View) -> Option<AttrValue> {
     }
     if let Some(recorded) = &view.replay {
         let is_opened = view.now_us == recorded.opens_us && !view.playing && view.goal_us.is_none();
-        let place = match recorded.incidents.last() {
-            Some(incident) => &format!("Paused at the latest incident: {}.", incident.text),
-            None if recorded.opens_us > 0 => "Paused just before the last write.",
-            None => "Paused at the start.",
-        };
-        is_opened.then(|| format!("{place} Press Play or Space, or drag the timeline.").into())
+        is_opened.then(|| match recorded.incidents.last() {
+            // Omit the output of a failed check, which can be long.
+            Some(incident) => {
+                format!("Latest incident: {}", incident.text.split(": ").next().unwrap_or_default()).into()
+            }
+            None if recorded.opens_us > 0 => "Paused just before the last write. Press Play or Space.".into(),
+            None => "Paused at the start. Press Play or Space.".into(),
+        })
     } else if view.is_fresh() && !view.playing && view.goal_us.is_none() {
         Some("Paused at the start. Press Play or Space.".into())
     } else {

@@ -1,14 +1,13 @@
 //! Reconstructs the cluster's state at a point in a recording by applying its records in order.
 
-use crate::draw::nodes::WriteState;
 use crate::lab::wire::operation::split;
 use crate::lab::wire::paths::{Path, cut_paths};
-use crate::lab::wire::protocol::{NodeState, Totals, WRITES_MAX};
+use crate::lab::wire::protocol::{NodeState, Totals};
 use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::{Key, Kind};
 use rumormill_core::{MessageKind, NodeId, Status, TraceRecord};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// Maximum number of (sender, receiver) pairs with blocked traffic that are stored. This is enough for 100
@@ -19,10 +18,6 @@ pub(super) const CUTS_MAX: usize = 1_000_000;
 /// The largest difference between the clocks of recorded nodes that is tolerated. It is about half a network
 /// round trip.
 pub(super) const CLOCKS_APART_US: u64 = 50_000;
-
-/// How long a node is assumed to need after joining or restarting to receive the cluster's existing data, in
-/// microseconds.
-const CATCHES_UP_US: u64 = 5_000_000;
 
 /// The nodes in a recording, and the properties of the recording that do not depend on the playback position.
 #[derive(Debug, Default)]
@@ -40,9 +35,6 @@ pub(super) struct Roster {
     /// Whether node starts and crashes are recorded. This is `false` for recordings of real nodes, which
     /// cannot record their own crash.
     pub(super) records_lifecycle: bool,
-    /// Whether the recording contains a trace record for each client write request. If it does not, every key
-    /// change that a node did not receive from a peer counts as a write.
-    pub(super) records_writes: bool,
 }
 
 impl Roster {
@@ -51,7 +43,7 @@ impl Roster {
     }
 
     /// Returns the time of a node's first record. Nothing is known about it before then.
-    fn first_us(&self, node: u32) -> Option<u64> {
+    pub(super) fn first_us(&self, node: u32) -> Option<u64> {
         Some(self.runs_us[node as usize].first()?.0)
     }
 
@@ -76,34 +68,6 @@ impl Roster {
     }
 }
 
-/// When and from which peer a node received a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Learned {
-    pub(super) at_us: u64,
-    /// The node that sent the write, or the receiving node itself if it made the write.
-    pub(super) from: u32,
-    pub(super) hops: u32,
-    /// Whether the write's arrival on the node was inferred from other nodes' events instead of being
-    /// recorded. If the node's own trace record for the write is found later, it replaces the inferred data.
-    is_presumed: bool,
-}
-
-/// A write and the nodes that have it.
-#[derive(Clone, Debug)]
-pub(super) struct TrackedWrite {
-    pub(super) number: u64,
-    pub(super) at_us: u64,
-    pub(super) node: u32,
-    pub(super) key: Key,
-    /// Whether the recording contains the event that created this write. If it does not, `node` is the first
-    /// node known to have the write, and `at_us` is when that node forwarded it.
-    pub(super) is_recorded: bool,
-    /// Whether the write is a delete or an update to a set. Such a write may leave a node's visible value
-    /// unchanged, in which case that node records no event for it.
-    may_change_nothing: bool,
-    pub(super) learned: Map<u32, Learned>,
-}
-
 #[derive(Clone, Debug)]
 pub(super) struct NodeNow {
     pub(super) state: NodeState,
@@ -124,10 +88,8 @@ pub(super) struct NodeNow {
     /// For each key on this node, the last change to its value: the time, the kind of value, and the peer
     /// that sent the change, if any.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
-    /// The keys that a client asked this node to write, but whose change has not been recorded yet. The value
-    /// is `true` for a delete. A write is added to the cluster's tracked writes only once it changes the
-    /// key's value.
-    asked: Map<Key, bool>,
+    /// The time and the generation of the node's last restart with an empty store.
+    pub(super) emptied: Option<(u64, u64)>,
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
@@ -146,12 +108,6 @@ pub(super) struct Cluster {
     /// The number of node pairs between which traffic is blocked in at least one direction.
     paths_cut: u32,
     cuts_unkept: u64,
-    /// Recent writes, oldest first.
-    pub(super) writes: VecDeque<TrackedWrite>,
-    writes_made: u64,
-    /// Whether the list of tracked writes may be incomplete. This is set when a node receives a change that
-    /// matches no known write, from a peer whose events were not recorded.
-    pub(super) may_miss_writes: bool,
     pub(super) totals: Totals,
     /// The number of delivered messages of the kinds that can carry writes.
     pub(super) arrived: u64,
@@ -171,7 +127,7 @@ impl Cluster {
             links: Map::new(),
             denied: Map::new(),
             keys: BTreeMap::new(),
-            asked: Map::new(),
+            emptied: None,
             knows_all: roster.known && roster.has_records(node),
             beliefs: Map::new(),
             recorded_active: 0,
@@ -184,9 +140,6 @@ impl Cluster {
             cuts: BTreeSet::new(),
             paths_cut: 0,
             cuts_unkept: 0,
-            writes: VecDeque::new(),
-            writes_made: 0,
-            may_miss_writes: false,
             totals: Totals::default(),
             arrived: 0,
         }
@@ -226,8 +179,7 @@ impl Cluster {
     pub(super) fn weight(&self) -> usize {
         let of =
             |node: &NodeNow| 4 + node.links.len() + node.denied.len() + node.keys.len() + node.beliefs.len();
-        let learned: usize = self.writes.iter().map(|write| write.learned.len()).sum();
-        self.nodes.iter().map(of).sum::<usize>() + self.cuts.len() + learned
+        self.nodes.iter().map(of).sum::<usize>() + self.cuts.len()
     }
 
     /// Returns the number of (sender, receiver) pairs with blocked traffic that were not stored because the
@@ -287,34 +239,6 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.state.is_up()).count() as u32
     }
 
-    /// Returns the number of running nodes that have `write`.
-    pub(super) fn informed(&self, write: &TrackedWrite) -> u32 {
-        let is_up = |node: &&u32| self.nodes[**node as usize].state.is_up();
-        write.learned.keys().filter(is_up).count() as u32
-    }
-
-    /// Returns whether `node` has `write`. The result can be unknown if the node's trace records start after
-    /// the write, as when a real node has restarted, or if the time of the write was not recorded.
-    pub(super) fn news(&self, write: &TrackedWrite, node: u32) -> WriteState {
-        let is_up = self.nodes[node as usize].state.is_up();
-        let is_covered =
-            (self.roster.records_lifecycle || write.is_recorded) && self.roster.covers(node, write.at_us);
-        // A node records a write only if it changes the key's value, so a node can have a write without a
-        // trace record of it. This is possible if the key changed again after the write: a later change on
-        // this node may have included or superseded the write, and a later change on the writer may have
-        // undone it.
-        let has_changed = |node: u32| {
-            self.nodes[node as usize].keys.get(&write.key).is_some_and(|(at_us, ..)| *at_us > write.at_us)
-        };
-        let is_hidden = || write.may_change_nothing || has_changed(node) || has_changed(write.node);
-        match write.learned.contains_key(&node) {
-            _ if !is_up => WriteState::Lacks,
-            true => WriteState::Has,
-            false if is_covered && !is_hidden() => WriteState::Lacks,
-            false => WriteState::Unknown,
-        }
-    }
-
     /// Updates the cluster state with the next trace record.
     pub(super) fn apply(&mut self, record: &TraceRecord) {
         self.totals.events += 1;
@@ -331,6 +255,7 @@ impl Cluster {
                 let again = now.generation > 0 || (self.roster.records_lifecycle && generation.0 > 1);
                 (now.state, now.generation) = (NodeState::Alive, generation.0);
                 if again {
+                    now.emptied = Some((at_us, generation.0));
                     self.reset_node(node, false);
                 }
             }
@@ -363,10 +288,9 @@ impl Cluster {
                 }
             }
             TraceEvent::Healed => self.heal(),
-            TraceEvent::Wrote { key, what } => _ = now.asked.insert(key.clone(), what == "delete"),
             TraceEvent::Slowed { delay_us } => now.slow_us = delay_us.as_micros(),
             TraceEvent::ClockSet { ahead_us, .. } => now.ahead_us = *ahead_us,
-            TraceEvent::Skipped(_) | TraceEvent::Duplicated { .. } => {}
+            TraceEvent::Wrote { .. } | TraceEvent::Skipped(_) | TraceEvent::Duplicated { .. } => {}
         }
     }
 
@@ -406,9 +330,6 @@ impl Cluster {
         now.recorded_active = 0;
         if !with_data {
             now.keys.clear();
-            for write in &mut self.writes {
-                write.learned.remove(&node);
-            }
         }
     }
 
@@ -459,15 +380,7 @@ impl Cluster {
             }
             Event::Changed { key, kind, from } => {
                 let from = from.as_ref().and_then(|from| self.roster.index(from));
-                let before = now.keys.insert(key.clone(), (at_us, *kind, from));
-                match from {
-                    Some(from) => self.learn(node, from, key, at_us, before.map(|(at_us, ..)| at_us)),
-                    None if now.asked.contains_key(key) || !self.roster.records_writes => {
-                        let may_change_nothing = now.asked.remove(key) == Some(true) || *kind == Kind::Set;
-                        self.written(node, key, at_us, true).may_change_nothing = may_change_nothing;
-                    }
-                    None => {}
-                }
+                now.keys.insert(key.clone(), (at_us, *kind, from));
             }
             Event::Stopped => {
                 now.state = NodeState::Left;
@@ -523,104 +436,6 @@ impl Cluster {
                 Status::Down => NodeState::Down,
                 Status::Leaving | Status::Left => NodeState::Left,
             };
-        }
-    }
-
-    fn written(&mut self, node: u32, key: &Key, at_us: u64, is_recorded: bool) -> &mut TrackedWrite {
-        self.writes_made += 1;
-        if self.writes.len() == WRITES_MAX as usize {
-            self.writes.pop_front();
-        }
-        let learned = Learned { at_us, from: node, hops: 0, is_presumed: false };
-        let (number, key) = (self.writes_made, key.clone());
-        let mut write = TrackedWrite {
-            number,
-            at_us,
-            node,
-            key,
-            is_recorded,
-            may_change_nothing: false,
-            learned: Map::from_iter([(node, learned)]),
-        };
-        self.presume(&mut write, node, at_us);
-        self.writes.push_back(write);
-        self.writes.back_mut().expect("a write was just pushed")
-    }
-
-    /// Handles a change of `key` that `node` received from the node `from`. Every write to the key that
-    /// `from` is known to have is marked as received by `node`. `before_us` is the time of the key's previous
-    /// change on `node`.
-    fn learn(&mut self, node: u32, from: u32, key: &Key, at_us: u64, before_us: Option<u64>) {
-        // If the sender is a real node that has just restarted, treat it as having no trace records. It may
-        // have sent this message before the restart, which discarded its records from that time.
-        let is_recorded = self.roster.is_recorded(from, at_us)
-            && (self.roster.records_lifecycle || !self.has_just_started(from, at_us));
-        let mut writes = std::mem::take(&mut self.writes);
-        let (mut is_new, mut may_be_known) = (false, false);
-        for write in writes.iter_mut().filter(|write| write.key == *key) {
-            let Some(hops) = write.learned.get(&from).map(|before| before.hops + 1) else {
-                may_be_known |= !write.learned.contains_key(&node);
-                continue;
-            };
-            if write.learned.get(&node).is_none_or(|learned| learned.is_presumed) {
-                write.learned.insert(node, Learned { at_us, from, hops, is_presumed: false });
-                self.presume(write, node, at_us);
-                is_new = true;
-            }
-        }
-        self.writes = writes;
-        self.may_miss_writes |= !is_new && !is_recorded;
-        // The remaining code detects writes that are missing from the recording. It scans all nodes, so
-        // return early if this change cannot be such a write. That includes changes on a node that has just
-        // started, because it is still receiving old writes.
-        if is_new || may_be_known || is_recorded || self.has_just_started(node, at_us) {
-            return;
-        }
-        // A change that matches no tracked write is still not a new write in two cases. First, a lagging node
-        // may receive a write that is too old to be in `self.writes`. Second, the change may belong to a
-        // write that was recorded moments ago by a node whose clock is ahead.
-        let is_since = |us: u64| before_us.is_none_or(|before_us| before_us < us);
-        let is_late = self.nodes.iter().any(|now| {
-            now.keys.get(key).is_some_and(|(changed_us, _, from)| from.is_none() && is_since(*changed_us))
-        });
-        let newest = self.writes.iter().rev().find(|write| write.key == *key);
-        let is_known = newest.is_some_and(|write| {
-            let learned_us = write.learned.get(&node).map(|learned| learned.at_us);
-            write.at_us + CLOCKS_APART_US > at_us && learned_us != Some(write.at_us)
-        });
-        if !is_late && !is_known {
-            // This is a new write that only its receivers recorded, because the writer is down or
-            // unreachable. Attribute the write to the sender.
-            let write = self.written(from, key, at_us, false);
-            write.learned.insert(node, Learned { at_us, from, hops: 1, is_presumed: false });
-        }
-    }
-
-    /// Returns `true` if the node has recently joined or restarted.
-    fn has_just_started(&self, node: u32, at_us: u64) -> bool {
-        let began_us = self.roster.first_us(node).unwrap_or_default();
-        let is_restarted = self.nodes[node as usize].generation > 0 && began_us > CATCHES_UP_US;
-        (is_restarted || self.roster.joins_later[node as usize]) && at_us < began_us + CATCHES_UP_US
-    }
-
-    /// Marks the nodes that received `write` from `holder` but whose trace records appear too early, because
-    /// the clocks of real nodes differ. If a node received a change of the write's key from `holder` just
-    /// before `holder` is recorded as having the write, that change is assumed to be this write.
-    fn presume(&self, write: &mut TrackedWrite, holder: u32, at_us: u64) {
-        if self.roster.records_lifecycle {
-            return;
-        }
-        let mut holders = vec![holder];
-        while let Some(from) = holders.pop() {
-            let hops = write.learned.get(&from).map_or(1, |learned| learned.hops + 1);
-            for (node, now) in (0..).zip(&self.nodes) {
-                let Some((changed_us, _, Some(by))) = now.keys.get(&write.key) else { continue };
-                let is_just_before = changed_us + CLOCKS_APART_US > at_us;
-                if *by == from && is_just_before && !write.learned.contains_key(&node) {
-                    write.learned.insert(node, Learned { at_us, from, hops, is_presumed: true });
-                    holders.push(node);
-                }
-            }
         }
     }
 }

@@ -1,9 +1,13 @@
 //! Reads and writes trace files: JSON Lines from `rumormill sim run --trace` or the Lab, or the JSON array
 //! from `/api/v1/trace`. Input size is bounded, and damaged records are counted and reported.
+//!
+//! The header line can have the field `facts`, a list of [`NodeFacts`]. Version 0.1 ignores that field.
 
-use rumormill_core::TraceRecord;
+use rumormill_api::FactList;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
+use rumormill_core::{NodeId, TraceRecord};
 use serde::de::{DeserializeSeed, Deserializer, SeqAccess, Visitor};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 /// Maximum size of a trace file, in bytes. The limit bounds memory use, because the file is copied several
@@ -24,9 +28,34 @@ const NAMED_MAX: usize = 3;
 pub const ACCEPTED: &str = "Replay opens recordings from the Lab's Share dialog, from “rumormill sim run FILE --trace OUT” and \
     from a node's /api/v1/trace. Scenario files saved by the Lab open in the Lab.";
 
-/// Serialises a header and records as JSON Lines.
-pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a TraceRecord>) -> String {
+/// The writes that one node applied, with times on the recording's clock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeFacts {
+    pub node: NodeId,
+    pub facts: FactList,
+}
+
+/// The fields that the header line has in addition to a [`TraceHeader`].
+#[derive(Deserialize)]
+struct HeaderExtension {
+    #[serde(default)]
+    facts: Vec<NodeFacts>,
+}
+
+/// Serialises a header, facts and records as JSON Lines.
+pub fn lines<'a>(
+    header: &TraceHeader,
+    facts: &[NodeFacts],
+    records: impl IntoIterator<Item = &'a TraceRecord>,
+) -> String {
     let mut lines = serde_json::to_string(header).expect("headers are serialisable");
+    if !facts.is_empty() {
+        // Replace the header's closing brace.
+        lines.pop();
+        lines += ",\"facts\":";
+        lines += &serde_json::to_string(facts).expect("facts are serialisable");
+        lines.push('}');
+    }
     for record in records {
         lines.push('\n');
         lines.push_str(&serde_json::to_string(record).expect("records are serialisable"));
@@ -40,6 +69,7 @@ pub fn lines<'a>(header: &TraceHeader, records: impl IntoIterator<Item = &'a Tra
 pub struct Read {
     /// The trace header from the file's first line, if it has one.
     pub header: Option<TraceHeader>,
+    pub facts: Vec<NodeFacts>,
     /// The records in file order.
     pub records: Vec<TraceRecord>,
     /// The number of unreadable lines.
@@ -99,6 +129,10 @@ impl Read {
                     ));
                 }
                 self.header = Some(header);
+                match serde_json::from_str(whole) {
+                    Ok(HeaderExtension { facts }) => self.facts = facts,
+                    Err(error) => self.damage(format!("line 1: invalid facts: {error}")),
+                }
             } else {
                 self.line(number, whole, is_last);
             }
@@ -200,6 +234,19 @@ mod tests {
         assert!(lines.header.is_some_and(|header| header.known));
         let list = read(format!("[{CRASH},\n {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records, list.header), (lines.records, None));
+    }
+
+    #[test]
+    fn facts_round_trip_and_leave_the_released_format_intact() {
+        let plain = read(format!("{HEADER}\n{CRASH}").as_bytes()).expect("a valid trace");
+        let node = NodeId::new("n1").expect("a valid name");
+        let facts = vec![NodeFacts { node, facts: FactList::new(Vec::new(), Some(7)) }];
+        let text = lines(plain.header.as_ref().expect("a header"), &facts, &plain.records);
+        let (header, records) = text.split_once('\n').expect("two lines");
+        assert_eq!((serde_json::from_str(header).ok(), records.trim()), (plain.header.clone(), CRASH));
+        assert_eq!(read(text.as_bytes()), Ok(Read { facts, ..plain }));
+        let damaged = read(text.replace(":7}", ":-7}").as_bytes()).expect("the records are valid");
+        assert!(damaged.facts.is_empty() && damaged.named[0].starts_with("line 1: invalid facts"));
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! Converts the state of a recording into `Frame` values, the display updates that the Lab's UI renders. Data
 //! that recordings do not contain is omitted.
 
-use super::cluster::{CLOCKS_APART_US, Cluster, TrackedWrite};
+use super::cluster::CLOCKS_APART_US;
 use super::matching::Transfer;
 use super::missing_write;
 use super::recording::Recording;
+use super::replication::{Coverage, Receipt, TrackedWrite};
 use crate::draw::nodes::WriteState;
-use crate::lab::simulation::frames::{FLIGHTS_MAX, STATUSES, lines, most_suspected};
+use crate::lab::simulation::frames::{FLIGHTS_MAX, STATUSES, most_suspected};
 use crate::lab::wire::diagnostics::{StatusGroup, counted};
 use crate::lab::wire::paths::{NameList, NodeFaults, PATHS_MAX};
 use crate::lab::wire::protocol::Record;
@@ -32,7 +33,7 @@ impl Recording {
         flights.drain(..unseen);
         let mark = |(node, now): (u32, &super::cluster::NodeNow)| Mark {
             state: now.state,
-            news: write.map_or(WriteState::Lacks, |write| self.cluster.news(write, node)),
+            news: write.map_or(WriteState::Lacks, |write| self.write_state(write, node)),
         };
         let mut frame = Frame {
             run: self.number,
@@ -72,9 +73,9 @@ impl Recording {
 
     /// Returns the write that the user selected in `look`, or else the latest write.
     fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
-        let writes = &self.cluster.writes;
+        let writes = self.writes();
         let asked = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
-        asked.or_else(|| writes.back())
+        asked.or_else(|| writes.last())
     }
 
     /// Returns the messages that may have been in flight during the `while_us` microseconds before the
@@ -101,27 +102,30 @@ impl Recording {
     fn spread(&self) -> Spread {
         let cluster = &self.cluster;
         let up = cluster.up();
-        let Some(write) = cluster.writes.back() else {
+        let Some(write) = self.writes().last() else {
             let (cut, paths_cut) = (cluster.is_parted(), cluster.paths_cut());
             return Spread { up, cut, paths_cut, repairs: true, ..Spread::default() };
         };
-        let informed = cluster.informed(write);
-        let last_us = write.learned.values().map(|learned| learned.at_us).max();
+        let holders: Vec<Receipt> = self.holders(write).collect();
+        let informed = holders.len() as u32;
         // Report when the write reached all nodes only if every receiver was already being recorded when the
-        // write was made. A node that has restarted since then has lost its earlier trace records, so it may
-        // have received the write earlier than its records show.
-        let is_timed =
-            || write.is_recorded && write.learned.keys().all(|node| self.roster.covers(*node, write.at_us));
+        // write was made. A node that has restarted since then may also have received it in its earlier run.
+        let is_timed = |receipt: &Receipt| !matches!(self.replication.coverage[receipt.node as usize], Coverage::Complete { since_us } if since_us > write.at_us + CLOCKS_APART_US);
+        let is_complete = informed == up && write.is_recorded && holders.iter().all(is_timed);
         Spread {
             since_us: Some(write.at_us),
             origin: write.node,
             informed,
             up,
-            complete_us: last_us.filter(|_| informed == up && is_timed()),
-            hops: write.learned.values().map(|learned| learned.hops).max().unwrap_or(0),
+            complete_us: holders.iter().map(|receipt| receipt.at_us).max().filter(|_| is_complete),
+            hops: holders
+                .iter()
+                .map(|receipt| self.route(write, receipt.node).count() as u32)
+                .max()
+                .unwrap_or(0),
             // A recording does not say whether the nodes' stores are equal, so the cluster counts as
-            // converged if all running nodes have every tracked write.
-            converged: cluster.writes.iter().all(|write| cluster.informed(write) == up),
+            // converged if all running nodes have every recent write.
+            converged: self.writes().iter().all(|write| self.informed(write) == up),
             owed: false,
             repairs: true,
             cut: cluster.is_parted(),
@@ -130,7 +134,7 @@ impl Recording {
     }
 
     fn text(&mut self, look: &ReportOptions) -> Text {
-        let lines = lines(&self.take_records());
+        let lines = self.take_lines();
         let nodes = self.roster.names.len() as u32;
         let (first, count) = look.rows.unwrap_or((0, 0));
         let rows = first..first.saturating_add(count).min(nodes);
@@ -142,7 +146,7 @@ impl Recording {
             lines,
             node: node.map(|node| Box::new(self.detail(node, look))),
             rows: rows.map(|node| self.row(node, look, suspected[node as usize])).collect(),
-            writes: self.cluster.writes.iter().rev().map(|write| line(&self.cluster, write)).collect(),
+            writes: self.writes().iter().rev().map(|write| line(self, write)).collect(),
             shown: self.shown(look),
             suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
             message: look.message.and_then(|asked| self.message(asked)).map(Box::new),
@@ -155,7 +159,7 @@ impl Recording {
             node,
             id: self.roster.names[node as usize].clone(),
             state: now.state,
-            news: self.write(look).map_or(WriteState::Lacks, |write| self.cluster.news(write, node)),
+            news: self.write(look).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
             suspected_by,
             has_internals: self.is_recorded_now(node),
             keys: now.keys.len() as u32,
@@ -172,7 +176,7 @@ impl Recording {
 
     fn shown(&self, look: &ReportOptions) -> ViewData {
         let write = self.write(look);
-        let learned = |node: u32| write.and_then(|write| write.learned.get(&node));
+        let learned = |node: u32| write.and_then(|write| self.receipt(write, node));
         let nodes = 0..self.roster.names.len() as u32;
         match &look.view {
             ViewRequest::Nothing => ViewData::Nothing,
@@ -215,10 +219,10 @@ impl Recording {
     }
 
     fn write_matrix(&self, first: u32) -> Matrix {
-        let writes = &self.cluster.writes;
+        let writes = self.writes();
         let mut matrix = Matrix { first, columns: writes.len() as u32, cells: Vec::new() };
         for node in self.rows(first) {
-            matrix.cells.extend(writes.iter().rev().map(|write| match self.cluster.news(write, node) {
+            matrix.cells.extend(writes.iter().rev().map(|write| match self.write_state(write, node) {
                 _ if !self.cluster.nodes[node as usize].state.is_up() => MatrixCell::NotRunning,
                 WriteState::Has => MatrixCell::Yes,
                 WriteState::Unknown => MatrixCell::Unrecorded,
@@ -230,7 +234,8 @@ impl Recording {
 
     fn detail(&self, node: u32, look: &ReportOptions) -> Detail {
         let now = &self.cluster.nodes[node as usize];
-        let learned = self.write(look).and_then(|write| write.learned.get(&node));
+        let write = self.write(look);
+        let hops = write.map_or(0, |write| self.route(write, node).count() as u32);
         Detail {
             node,
             id: self.roster.names[node as usize].clone(),
@@ -238,9 +243,9 @@ impl Recording {
             state: now.state,
             group: self.cluster.groups.get(node as usize).copied(),
             trouble: self.trouble(node),
-            learned: learned.map(|learned| (learned.at_us, learned.hops)),
-            path: self.write(look).map(|write| path(write, node, &self.ways.ways)).unwrap_or_default(),
-            why: self.write(look).and_then(|write| missing_write::why(self, write, node)),
+            learned: write.and_then(|write| self.receipt(write, node)).map(|receipt| (receipt.at_us, hops)),
+            path: write.map(|write| path(self.route(write, node), &self.ways.ways)).unwrap_or_default(),
+            why: write.and_then(|write| missing_write::why(self, write, node)),
             inside: self.roster.covers(node, self.now_us).then(|| self.inside(node)),
             peer_views: self.peer_views(node),
         }
@@ -288,7 +293,7 @@ impl Recording {
             EntryLine {
                 key: key.as_str().to_owned(),
                 is_counter: *kind == Kind::Counter,
-                value: self.facts.time(*at_us),
+                value: self.summary.time(*at_us),
                 author: from.map(|from| self.roster.names[from as usize].clone()),
             }
         };
@@ -334,14 +339,14 @@ impl Recording {
     }
 }
 
-fn line(cluster: &Cluster, write: &TrackedWrite) -> WriteLine {
+fn line(recording: &Recording, write: &TrackedWrite) -> WriteLine {
     WriteLine {
         number: write.number,
         at_us: write.at_us,
         node: write.node,
         is_recorded: write.is_recorded,
         key: write.key.as_str().to_owned(),
-        informed: cluster.informed(write),
+        informed: recording.informed(write),
     }
 }
 
@@ -363,26 +368,17 @@ fn flight(id: u64, way: &Transfer) -> Flight {
 /// node.
 const WAYS_BACK_MAX: usize = 20_000;
 
-/// Returns the hops by which `write` travelled from its writer to `node`.
-fn path(write: &TrackedWrite, node: u32, ways: &[Transfer]) -> Vec<Hop> {
-    let mut path: Vec<Hop> = Vec::new();
-    let mut to = node;
-    while let Some(learned) = write.learned.get(&to).filter(|learned| learned.from != to) {
-        // Stop following the chain of senders if it loops, or if a sender appears to have received the write
-        // after forwarding it. Both can happen when a node lost its data and received the write again,
-        // because only the latest arrival on each node is stored.
-        if path.iter().any(|hop| hop.to == to || hop.at_us + CLOCKS_APART_US < learned.at_us) {
-            break;
-        }
-        let (from, at_us) = (learned.from, learned.at_us);
+/// Converts the receipts of a write, last one first, into its hops from the writer.
+fn path(route: impl Iterator<Item = Receipt>, ways: &[Transfer]) -> Vec<Hop> {
+    let hop = |Receipt { node: to, at_us, from }| {
         let is_it = |way: &&Transfer| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
         // Find the message that delivered the write, searching backwards from the last message sent before
         // the write arrived.
         let sent = ways.partition_point(|way| way.sent_us <= at_us);
         let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
-        path.push(Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) });
-        to = learned.from;
-    }
+        Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) }
+    };
+    let mut path: Vec<Hop> = route.map(hop).collect();
     path.reverse();
     path
 }

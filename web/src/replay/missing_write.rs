@@ -1,25 +1,20 @@
 //! Explains why a recorded node lacks a write and how it will receive it. Only recorded facts are used;
 //! unrecorded state, such as rate-limiter tokens or peer selection, is not inferred.
 
-use super::cluster::TrackedWrite;
 use super::recording::Recording;
+use super::replication::{Receipt, TrackedWrite};
 use crate::draw::nodes::WriteState;
 use crate::lab::simulation::missing_write::lost_how;
 use crate::lab::wire::diagnostics::{Explanation, Reason};
 use crate::lab::wire::protocol::NodeState;
 use rumormill_core::Status;
-use rumormill_core::event::{Event, TraceEvent};
-
-/// Maximum number of upcoming trace records that are searched for the arrival of a write. The search is
-/// limited because it runs several times per second.
-const AHEAD_MAX: usize = 50_000;
 
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
 pub(super) fn why(recording: &Recording, write: &TrackedWrite, node: u32) -> Option<Explanation> {
     let is_covered = recording.roster.covers(node, recording.now_us);
     if !is_covered
-        || write.learned.contains_key(&node)
-        || recording.cluster.news(write, node) != WriteState::Lacks
+        || recording.receipt(write, node).is_some()
+        || recording.write_state(write, node) != WriteState::Lacks
     {
         return None;
     }
@@ -47,8 +42,12 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
         }
         _ => {}
     }
-    let holders = || write.learned.keys().copied().filter(|node| cluster.nodes[*node as usize].state.is_up());
+    let holders = || recording.holders(write).map(|receipt| receipt.node);
     if holders().next().is_none() {
+        let mut nodes = 0..cluster.nodes.len() as u32;
+        if nodes.any(|node| recording.write_state(write, node) == WriteState::Unknown) {
+            return (Reason::NoMessage, "No running node is known to have the write.".into());
+        }
         return (
             Reason::NoHolder,
             "No running node has the write: all nodes that had it have stopped.".into(),
@@ -70,7 +69,7 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
         );
     }
     let had_it =
-        |from: u32, at_us: u64| write.learned.get(&from).is_some_and(|learned| learned.at_us <= at_us);
+        |from: u32, at_us: u64| recording.receipt(write, from).is_some_and(|learned| learned.at_us <= at_us);
     let ways = &recording.ways.ways;
     let sent = ways.partition_point(|way| way.sent_us <= recording.now_us);
     let to_it = || {
@@ -100,50 +99,27 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
             Reason::Throttled,
             format!(
                 "{from} has the write, but its message to {it} was rate limited at {}.",
-                recording.facts.time(at_us)
+                recording.summary.time(at_us)
             ),
         );
     }
     if let Some((way, fate)) = lost {
         let how = lost_how(fate);
-        let (kind, from, at) = (way.kind.as_str(), name(way.from), recording.facts.time(way.ends_us));
+        let (kind, from, at) = (way.kind.as_str(), name(way.from), recording.summary.time(way.ends_us));
         return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
     (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))
 }
 
-/// Describes when the write's key next changes on `node`, according to the trace records after the playback
-/// position.
+/// Describes when `node` receives the write, according to the records after the playback position.
 fn next(recording: &Recording, write: &TrackedWrite, node: u32, reason: Reason) -> String {
-    if reason == Reason::NoHolder {
-        return "None. The write was lost.".into();
-    }
-    let ahead = recording.ahead();
-    let it = &recording.roster.names[node as usize];
-    let arrival = ahead.iter().take(AHEAD_MAX).find_map(|record| match &record.event {
-        TraceEvent::Node(Event::Changed { key, from, .. })
-            if record.node.as_ref() == Some(it) && *key == write.key =>
-        {
-            Some((record.at.as_micros(), from.clone()))
+    match write.receipts_of(node).find(|receipt| receipt.at_us > recording.now_us) {
+        Some(Receipt { at_us, from, .. }) => {
+            let source =
+                if from == node { "its disk" } else { recording.roster.names[from as usize].as_str() };
+            format!("The write arrives at {}, from {source}.", recording.summary.time(at_us))
         }
-        _ => None,
-    });
-    match arrival {
-        Some((at_us, Some(from))) => {
-            format!(
-                "The key “{}” changes at {}, with an update from {from}.",
-                write.key.as_str(),
-                recording.facts.time(at_us)
-            )
-        }
-        Some((at_us, None)) => {
-            format!(
-                "The key “{}” changes at {}, by a local write or expiry.",
-                write.key.as_str(),
-                recording.facts.time(at_us)
-            )
-        }
-        None if ahead.len() > AHEAD_MAX => format!("None in the next {AHEAD_MAX} events."),
-        None => "None before the recording ends.".into(),
+        None if reason == Reason::NoHolder => "None. The write was lost.".into(),
+        None => "None is recorded before the recording ends.".into(),
     }
 }

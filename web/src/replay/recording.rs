@@ -1,15 +1,21 @@
 //! A recording and its playback position. Seeking backwards restores a snapshot and replays from there.
 
-use super::cluster::{CUTS_MAX, Cluster, Roster};
-use super::file::Read;
+use super::causes::cause;
+use super::cluster::{CLOCKS_APART_US, CUTS_MAX, Cluster, Roster};
+use super::file::{NodeFacts, Read};
 use super::incidents::incidents;
 use super::matching::{Transfers, ways};
+use super::replication::{Coverage, Replication};
+use super::without_facts;
+use crate::lab::simulation::frames::lines;
 use crate::lab::wire::protocol::{Operation, Sample};
 use crate::lab::wire::recording_summary::{RecordingSummary, format_time};
+use crate::ui::event_text::Line;
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
 use rumormill_core::ordered::Map;
-use rumormill_core::sort::sort_by;
-use rumormill_core::{Instant, NodeId, Status, TraceRecord};
+use rumormill_core::sort::{sort, sort_by};
+use rumormill_core::store::Fact;
+use rumormill_core::{Instant, NodeId, TraceRecord};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -39,9 +45,9 @@ const ROUND_US: u64 = 1_000_000;
 /// mentions it less than this long before.
 const NEW_US: u64 = 1_000_000;
 
-/// Maximum number of chart samples that are taken at individual changes, in addition to the periodic ones.
+/// Maximum number of receipts and failures that are sampled for the chart, in addition to the periodic samples.
 /// They keep the propagation of the latest writes visible when the timeline is zoomed.
-const CHANGE_SAMPLES_MAX: usize = 2_500;
+const CHANGE_SAMPLES_MAX: usize = 1_250;
 
 /// How long before the last write playback starts if the recording has no incidents.
 const BEFORE_WRITE_US: u64 = 200_000;
@@ -54,9 +60,13 @@ const TRACED_WHILE: &str =
 #[derive(Debug)]
 pub struct Recording {
     pub(super) number: u32,
-    pub(super) facts: RecordingSummary,
+    pub(super) summary: RecordingSummary,
     pub(super) roster: Rc<Roster>,
     records: Vec<TraceRecord>,
+    facts: Vec<NodeFacts>,
+    /// Whether the records are a whole run of the simulator.
+    is_complete: bool,
+    pub(super) replication: Replication,
     pub(super) ways: Transfers,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
@@ -105,7 +115,18 @@ impl Recording {
         }
         let roster = Rc::new(roster);
         let ways = ways(&records, |id| roster.index(id));
-        let facts = RecordingSummary {
+        let mut facts = std::mem::take(&mut read.facts);
+        let origin_us = if from_first { first_us } else { 0 };
+        let facts_end_us = facts.iter_mut().map(|it| rebase(it, origin_us)).max().unwrap_or(0);
+        let is_complete = roster.records_lifecycle
+            && read.damaged == 0
+            && !records.iter().any(|record| matches!(record.event, TraceEvent::Skipped(_)));
+        let replication = if facts.is_empty() {
+            without_facts::replication(&records, &roster, is_complete.then_some(ways.longest_us))
+        } else {
+            Replication::from_facts(&facts, &roster)
+        };
+        let summary = RecordingSummary {
             name,
             of: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
             names: roster.names.clone(),
@@ -113,7 +134,7 @@ impl Recording {
             opens_us: 0,
             records: records.len() as u64,
             messages: ways.ways.len() as u64,
-            span_us: records.last().map_or(0, |record| record.at.as_micros()),
+            span_us: records.last().map_or(0, |record| record.at.as_micros()).max(facts_end_us),
             round_us: round_us(&records),
             first_us: from_first.then_some(first_us),
             is_live: !roster.records_lifecycle,
@@ -126,7 +147,10 @@ impl Recording {
             .dedup_by(|a, b| a.0 == b.0 && matches!((&a.1, &b.1), (Operation::Cut(_), Operation::Cut(_))));
         let mut recording = Self {
             number,
+            summary,
             facts,
+            is_complete,
+            replication,
             operations,
             roster,
             records,
@@ -143,33 +167,38 @@ impl Recording {
             is_new: true,
         };
         recording.play_through();
-        let incident_us = recording.facts.incidents.last().map(|incident| incident.at_us);
-        let write_us =
-            recording.cluster.writes.back().map(|write| write.at_us.saturating_sub(BEFORE_WRITE_US));
-        recording.facts.opens_us = incident_us.or(write_us).unwrap_or(0);
+        let incident_us = recording.summary.incidents.last().map(|incident| incident.at_us);
+        let write_us = recording.writes().last().map(|write| write.at_us.saturating_sub(BEFORE_WRITE_US));
+        recording.summary.opens_us = incident_us.or(write_us).unwrap_or(0);
         let unkept = recording.cluster.cuts_unkept();
         if unkept > 0 {
-            recording.facts.gaps.push(format!(
+            recording.summary.gaps.push(format!(
                 "{unkept} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
                  may appear to heal early."
             ));
         }
-        if recording.cluster.may_miss_writes {
-            let gap = "Some changes came from unrecorded nodes, such as nodes that are now down. Their writes \
-                may be missing, or be shown late and attributed to a forwarding node.";
-            recording.facts.gaps.push(gap.to_owned());
+        let is_unknown = |node: &u32| {
+            recording.roster.has_records(*node)
+                && recording.replication.coverage[*node as usize] == Coverage::None
+        };
+        let unknown = (0..recording.roster.names.len() as u32).filter(is_unknown).count();
+        if unknown > 0 {
+            recording.summary.gaps.push(format!(
+                "The recording does not say which writes {} applied, so replication there is shown as unknown.",
+                crate::format::nodes(unknown as u32)
+            ));
         }
         recording.seek(0);
         (recording.sent_records, recording.turned_us) = (0, None);
         Ok(recording)
     }
 
-    pub fn facts(&self) -> &RecordingSummary {
-        &self.facts
+    pub fn summary(&self) -> &RecordingSummary {
+        &self.summary
     }
 
     pub(super) fn end_us(&self) -> u64 {
-        self.facts.span_us
+        self.summary.span_us
     }
 
     pub(super) fn next_us(&self) -> Option<u64> {
@@ -212,16 +241,12 @@ impl Recording {
         self.turn();
     }
 
-    /// Returns the trace records after the playback position.
-    pub(super) fn ahead(&self) -> &[TraceRecord] {
-        &self.records[self.at..]
-    }
-
-    /// Returns the trace records that playback has passed since the previous call, for the UI's event list.
-    pub(super) fn take_records(&mut self) -> Vec<TraceRecord> {
-        let records = self.records[self.sent_records.min(self.at)..self.at].to_vec();
-        self.sent_records = self.at;
-        records
+    /// Returns the events that playback has passed since the previous call, for the UI's event list.
+    pub(super) fn take_lines(&mut self) -> Vec<Line> {
+        let first = std::mem::replace(&mut self.sent_records, self.at).min(self.at);
+        lines(&self.records[first..self.at], &|index| {
+            cause(&self.records, first + index, &self.facts, self.is_complete)
+        })
     }
 
     fn apply_next(&mut self) {
@@ -252,26 +277,41 @@ impl Recording {
     fn play_through(&mut self) {
         let every_us = (self.end_us() / SAMPLES).max(1_000);
         let mut due_us = 0;
-        let mut changes_left = self.records.iter().filter(|record| changes_coverage(record)).count();
-        while self.at < self.records.len() {
-            let at_us = self.records[self.at].at.as_micros();
-            if at_us >= due_us {
+        let mut changes = self.change_times().into_iter().peekable();
+        loop {
+            let next_us = self.next_us();
+            while let Some(at_us) = changes.next_if(|at_us| next_us.is_none_or(|next_us| *at_us < next_us)) {
+                self.now_us = at_us;
+                self.samples.push(self.sample(at_us));
+            }
+            let Some(at_us) = next_us else { break };
+            // This sample shows the state before the records at `at_us`, so that a write's traffic can be
+            // computed from it.
+            let is_sampled = self.samples.last().is_some_and(|sample| sample.at_us == at_us);
+            if at_us >= due_us || (changes.peek() == Some(&at_us) && !is_sampled) {
+                self.now_us = at_us.saturating_sub(1);
                 self.samples.push(self.sample(at_us));
                 due_us = (at_us / every_us + 1).saturating_mul(every_us);
             }
             self.apply_next();
-            if changes_coverage(&self.records[self.at - 1]) {
-                changes_left -= 1;
-                if changes_left < CHANGE_SAMPLES_MAX {
-                    self.samples.push(self.sample(at_us));
-                }
-            }
             if self.at.is_multiple_of(self.spacing) {
                 self.keep();
             }
         }
-        self.samples.push(self.sample(self.end_us()));
         self.now_us = self.end_us();
+        self.samples.push(self.sample(self.end_us()));
+    }
+
+    /// Returns the latest times at which a node received a write or failed, oldest first.
+    fn change_times(&self) -> Vec<u64> {
+        let receipts = self.replication.writes.iter().rev().flat_map(|write| &write.receipts);
+        // A receipt usually has two facts.
+        let mut times: Vec<u64> =
+            receipts.take(2 * CHANGE_SAMPLES_MAX).map(|receipt| receipt.at_us).collect();
+        times.extend(self.summary.incidents.iter().map(|incident| incident.at_us));
+        sort(&mut times);
+        times.dedup();
+        times.split_off(times.len().saturating_sub(CHANGE_SAMPLES_MAX))
     }
 
     fn keep(&mut self) {
@@ -289,7 +329,7 @@ impl Recording {
 
     fn sample(&self, at_us: u64) -> Sample {
         let cluster = &self.cluster;
-        let informed = cluster.writes.back().map_or(0, |write| cluster.informed(write));
+        let informed = self.writes().last().map_or(0, |write| self.informed(write));
         let totals = cluster.totals;
         Sample {
             at_us,
@@ -303,20 +343,23 @@ impl Recording {
     }
 }
 
-/// Returns `true` if `record` can change the number of running nodes that have a write.
-fn changes_coverage(record: &TraceRecord) -> bool {
-    matches!(
-        record.event,
-        TraceEvent::Crashed
-            | TraceEvent::Node(Event::Changed { .. } | Event::Member { status: Status::Down, .. })
-    )
+/// Makes the times of a node's facts relative to `origin_us`, and returns the last one. Changes before the origin
+/// are dropped, and earlier receipts move to the origin.
+fn rebase(NodeFacts { facts, .. }: &mut NodeFacts, origin_us: u64) -> u64 {
+    facts.evicted_us = facts.evicted_us.map(|us| us.saturating_sub(origin_us));
+    facts.records.retain_mut(|record| {
+        let at_us = record.at.as_micros();
+        record.at = Instant::from_micros(at_us.saturating_sub(origin_us));
+        let is_early = at_us.saturating_add(CLOCKS_APART_US) < origin_us;
+        record.at.as_micros() <= RUN_US_MAX && !(is_early && matches!(record.fact, Fact::Changed { .. }))
+    });
+    facts.records.iter().map(|record| record.at.as_micros()).max().unwrap_or(0)
 }
 
 fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
     // The time at which each node is first mentioned.
     let mut named = BTreeMap::new();
     let mut newcomers = Vec::new();
-    let mut records_writes = false;
     for record in records {
         let at_us = record.at.as_micros();
         let mut name =
@@ -327,7 +370,6 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
                 name(&Some(to.clone()));
             }
             TraceEvent::Cut(nodes) => nodes.iter().for_each(|id| _ = name(&Some(id.clone()))),
-            TraceEvent::Wrote { .. } => records_writes = true,
             TraceEvent::Node(event) => match event {
                 Event::Sent { to: peer, .. }
                 | Event::LinkDown { peer, .. }
@@ -373,7 +415,6 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
         runs_us,
         known: header.is_some_and(|header| header.known),
         records_lifecycle,
-        records_writes,
     }
 }
 

@@ -4,11 +4,13 @@ use crate::lab::wire::paths::{Path, PathState};
 use crate::lab::wire::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
 use crate::replay::matching::Transfer;
 use rumormill_core::{Duration, MessageKind, Status};
-use rumormill_sim::{Act, Latency, Scenario, Sim, Start, Timed};
+use rumormill_sim::{Act, Scenario, Sim, Start, Timed};
 use std::collections::BTreeSet;
 
-#[path = "inference_tests.rs"]
-mod inference;
+#[path = "membership_tests.rs"]
+mod membership;
+#[path = "replication_tests.rs"]
+mod replication;
 
 /// Runs a scenario to its end, and returns the contents of its trace file and the simulator.
 fn traced(scenario: &Scenario) -> (String, Sim) {
@@ -47,7 +49,7 @@ fn look(view: ViewRequest) -> ReportOptions {
 }
 
 #[test]
-fn write_path_stops_at_node_that_received_it_again() {
+fn write_path_keeps_hop_of_node_that_received_it_again() {
     let at = |ms: u64, act| Timed { at_us: Duration::from_millis(ms), act };
     let write = at(500, Act::Set { node: 0, key: "color".into(), value: "red".into() });
     let mut scenario = Scenario { nodes: 30, acts: vec![write], ..eventful() };
@@ -62,21 +64,22 @@ fn write_path_stops_at_node_that_received_it_again() {
         .latest()
         .and_then(|watch| watch.iter().position(|it| it.is_some_and(|it| it.hops == 2)));
     let far = far.expect("some node is more than one hop from the writer") as u32;
-    let last = way_to(&scenario, far).pop().expect("the path is not empty");
+    let path = way_to(&scenario, far);
+    let last = path.last().expect("the path is not empty");
     let restart = Act::Restart { node: last.from, data: false, moved: false };
     scenario.acts.extend([at(2_000, Act::Crash { node: last.from }), at(3_000, restart)]);
-    assert_eq!(way_to(&scenario, far), [last]);
+    assert_eq!((way_to(&scenario, far), path.len()), (path.clone(), 2));
 }
 
 #[test]
 fn recording_opens_at_latest_incident_or_else_before_last_write() {
     let mut scenario = eventful();
     scenario.acts.retain(|timed| !matches!(timed.act, Act::Partition { .. }));
-    let facts = opened(&traced(&scenario).0).facts().clone();
+    let facts = opened(&traced(&scenario).0).summary().clone();
     let incidents: Vec<_> = facts.incidents.iter().map(|incident| incident.text.as_str()).collect();
     assert_eq!((facts.opens_us, incidents), (1_500_000, vec!["n7 crashed"]));
     scenario.acts.retain(|timed| !matches!(timed.act, Act::Crash { .. }));
-    assert_eq!(opened(&traced(&scenario).0).facts().opens_us, 2_500_000 - BEFORE_WRITE_US);
+    assert_eq!(opened(&traced(&scenario).0).summary().opens_us, 2_500_000 - BEFORE_WRITE_US);
 }
 
 #[test]
@@ -104,7 +107,7 @@ fn missing_write_is_explained_from_records() {
     // arrive.
     recording.seek(2_500_000);
     let waits = (2..5).find_map(|node| why(&mut recording, node)).expect("the write is still propagating");
-    assert!(waits.next.contains("changes at"), "{waits:?}");
+    assert!(waits.next.contains("arrives at"), "{waits:?}");
 }
 
 #[test]
@@ -112,6 +115,7 @@ fn lost_and_throttled_sends_are_distinguished() {
     let header = r#"{"rumormill_trace":1,"of":"a test","known":true}"#;
     let wrote =
         r#"{"at":10,"node":"n1","event":{"node":{"changed":{"key":"k","kind":"register","from":null}}}}"#;
+    let request = r#"{"at":10,"node":"n1","event":{"wrote":{"key":"k","what":"set 1"}}}"#;
     let other = r#"{"at":1,"node":"n2","event":{"node":{"round":{"number":1}}}}"#;
     let throttled = r#"{"at":30,"node":"n1","event":{"node":{"throttled":{"to":"n2","purpose":"PURPOSE"}}}}"#;
     let purpose = serde_json::to_value(rumormill_core::transport::limiter::Purpose::Eager)
@@ -128,16 +132,16 @@ fn lost_and_throttled_sends_are_distinguished() {
             .expect("n2 is missing the write")
             .because
     };
-    assert!(why(&[other, wrote]).contains("known to have reached"));
-    assert!(why(&[other, wrote, &throttled]).contains("rate limited"));
+    assert!(why(&[other, request, wrote]).contains("known to have reached"));
+    assert!(why(&[other, request, wrote, &throttled]).contains("rate limited"));
 }
 
 #[test]
 fn final_state_matches_simulator() {
     let (text, sim) = traced(&eventful());
     let mut recording = opened(&text);
-    assert_eq!(recording.facts().gaps, Vec::<String>::new());
-    assert_eq!((recording.facts().own, recording.facts().names.len()), (10, 10));
+    assert_eq!(recording.summary().gaps, Vec::<String>::new());
+    assert_eq!((recording.summary().own, recording.summary().names.len()), (10, 10));
     recording.seek(12_000_000);
     let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
     for (view, mark) in sim.iter().zip(&frame.marks) {
@@ -305,7 +309,7 @@ fn is_greeting(kind: MessageKind) -> bool {
 fn state_is_independent_of_seek_order() {
     let (text, _) = traced(&Scenario { until_us: Duration::from_secs(40), nodes: 40, ..eventful() });
     let (mut straight, mut around) = (opened(&text), opened(&text));
-    assert!(straight.facts().records > 2 * SPACING as u64, "{} records", straight.facts().records);
+    assert!(straight.summary().records > 2 * SPACING as u64, "{} records", straight.summary().records);
     around.frame(&ReportOptions::default());
     straight.frame(&ReportOptions::default());
     for to_us in [3_000_000, 9_000_000, 20_000_000, 39_000_000] {
@@ -362,7 +366,7 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
         r#"{"at":1700000000400000,"node":"b","event":{"node":{"member":{"id":"a","incarnation":1,"status":"down","was":"suspect"}}}}"#,
     ];
     let mut recording = opened(&format!("[{}]", lines.join(",")));
-    let facts = recording.facts();
+    let facts = recording.summary();
     assert!(facts.first_us.is_some() && facts.span_us == 400_000 && facts.own == 1);
     let gaps = facts.gaps.join(" ");
     for part in ["12 early events", "1 of 2 nodes were recorded", "No messages were recorded"] {
@@ -412,44 +416,6 @@ fn node_is_absent_before_it_joins() {
 }
 
 #[test]
-fn state_before_restart_is_unknown() {
-    let told = |at: u64, node: &str, event: &str| format!(r#"{{"at":{at},"node":"{node}","event":{event}}}"#);
-    let changed = |at, node, from: &str| {
-        told(
-            at,
-            node,
-            &format!(r#"{{"node":{{"changed":{{"key":"color","kind":"register","from":{from}}}}}}}"#),
-        )
-    };
-    let member = |at, id: &str| {
-        let of = format!(r#"{{"id":"{id}","incarnation":1,"status":"alive","was":null}}"#);
-        told(at, "a", &format!(r#"{{"node":{{"member":{of}}}}}"#))
-    };
-    // All three nodes receive the write. Node "c" then restarts, which discards its earlier trace records.
-    let lines = [
-        member(1_000, "b"),
-        member(2_000, "c"),
-        changed(1_000_000, "a", "null"),
-        changed(1_001_000, "b", r#""a""#),
-        told(20_000_000, "c", r#"{"started":{"generation":2}}"#),
-        changed(20_100_000, "c", r#""a""#),
-    ];
-    let mut recording = opened(&format!("[{}]", lines.join(",")));
-    let mut news = |us| {
-        recording.seek(us);
-        let marks = recording.frame(&ReportOptions::default()).marks;
-        assert!(marks.iter().all(|mark| mark.state.is_up()));
-        marks.iter().map(|mark| mark.news).collect::<Vec<_>>()
-    };
-    assert_eq!(
-        news(10_000_000),
-        [WriteState::Has, WriteState::Has, WriteState::Unknown],
-        "other nodes report it as running"
-    );
-    assert_eq!(news(21_000_000), [WriteState::Has; 3]);
-}
-
-#[test]
 fn intervals_without_messages_are_reported() {
     let record = |at: u64, node: &str, event: &str| {
         format!(r#"{{"at":{at},"node":"{node}","event":{{"node":{{{event}}}}}}}"#)
@@ -464,7 +430,7 @@ fn intervals_without_messages_are_reported() {
     let gaps = |at: &[u64]| {
         let lines: Vec<_> =
             [changed.clone()].into_iter().chain(at.iter().flat_map(|at| message(*at))).collect();
-        opened(&format!("[{}]", lines.join(","))).facts().gaps.join(" ")
+        opened(&format!("[{}]", lines.join(","))).summary().gaps.join(" ")
     };
     assert!(!gaps(&[1_000_000, 2_000_000]).contains("No messages"));
     let gaps = gaps(&[42_000_000, 43_000_000, 60_000_000]);
@@ -483,16 +449,16 @@ fn named(nodes: std::ops::Range<u32>) -> String {
 fn out_of_range_times_are_skipped_and_reported() {
     let late = |us: u64| format!("{{\"at\":{us},\"node\":\"a\",\"event\":\"crashed\"}}\n");
     let recording = opened(&[late(0), late(5), late(u64::MAX)].concat());
-    assert_eq!((recording.facts().records, recording.facts().span_us), (2, 5));
+    assert_eq!((recording.summary().records, recording.summary().span_us), (2, 5));
     assert!(
-        recording.facts().gaps[0].starts_with("1 event was skipped for being more than 30 days"),
+        recording.summary().gaps[0].starts_with("1 event was skipped for being more than 30 days"),
         "{:?}",
-        recording.facts().gaps
+        recording.summary().gaps
     );
     let mut recording = opened(&[late(RUN_US_MAX), late(3)].concat());
     recording.seek(u64::MAX);
     assert_eq!(
-        (recording.now_us, recording.facts().records),
+        (recording.now_us, recording.summary().records),
         (RUN_US_MAX, 2),
         "a run of the maximum length is kept"
     );
@@ -508,8 +474,8 @@ fn cuts_beyond_limit_are_dropped_and_reported() {
     let mut recording = opened(&text);
     recording.seek(u64::MAX);
     assert!(recording.cluster.paths_cut() > 0 && recording.cluster.weight() < CUTS_MAX + 30_000);
-    let gap = recording.facts().gaps.iter().find(|gap| gap.contains("beyond the limit of 1000000"));
-    assert!(gap.is_some(), "{:?}", recording.facts().gaps);
+    let gap = recording.summary().gaps.iter().find(|gap| gap.contains("beyond the limit of 1000000"));
+    assert!(gap.is_some(), "{:?}", recording.summary().gaps);
 }
 
 #[test]

@@ -38,7 +38,7 @@ impl Player {
     fn open(&mut self, run: u32, name: String, bytes: &[u8]) -> Report {
         let opened = Recording::open(run, name.clone(), bytes);
         let opened = opened.map_err(|why| (name, why)).map(|recording| {
-            let facts = Box::new(recording.facts().clone());
+            let facts = Box::new(recording.summary().clone());
             self.recording = Some(recording);
             facts
         });

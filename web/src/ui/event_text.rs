@@ -3,6 +3,7 @@
 use crate::format::seconds;
 use rumormill_core::event::{Event, Fate, TraceEvent, TraceRecord};
 use rumormill_core::ordered::Map;
+use rumormill_core::store::{ChangeCause, Kind};
 use rumormill_core::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 
@@ -205,10 +206,16 @@ pub fn topic(event: &TraceEvent) -> Topic {
 /// real node uses its start time as its generation, which is much larger.
 const LIVES_MAX: u64 = 1_000_000;
 
+/// Formats a record without knowing why a key changed. See [`line_with_cause`].
 pub fn line(record: &TraceRecord) -> Line {
+    line_with_cause(record, None)
+}
+
+/// Formats a record. If it is a local change of a key, `cause` is the reason for that change, if known.
+pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line {
     let who = record.node.as_ref().map_or("the network", NodeId::as_str);
     let text = match &record.event {
-        TraceEvent::Node(event) => node_event(who, event),
+        TraceEvent::Node(event) => node_event(who, event, cause),
         TraceEvent::Started { generation } if (2..=LIVES_MAX).contains(&generation.0) => {
             format!("{who} restarted")
         }
@@ -256,7 +263,7 @@ pub fn line(record: &TraceRecord) -> Line {
     }
 }
 
-fn node_event(who: &str, event: &Event) -> String {
+fn node_event(who: &str, event: &Event, change: Option<ChangeCause>) -> String {
     match event {
         Event::Round { number } => format!("{who} started round {number}"),
         Event::Sent { to, kind, bytes, writes, cause, .. } => {
@@ -300,7 +307,14 @@ fn node_event(who: &str, event: &Event) -> String {
         Event::Changed { key, from: Some(from), .. } => {
             format!("{who} received an update to “{key}” from {from}")
         }
-        Event::Changed { key, from: None, .. } => format!("{who} changed “{key}” (local write or expiry)"),
+        Event::Changed { key, kind, from: None } => match change {
+            Some(ChangeCause::Expiry) => format!("{who}: the TTL of “{key}” expired"),
+            // Removing an element changes a set without deleting it.
+            Some(_) if *kind == Kind::Set => format!("{who} changed the set “{key}”"),
+            Some(ChangeCause::Write) => format!("{who} wrote “{key}”"),
+            Some(ChangeCause::Delete) => format!("{who} deleted “{key}”"),
+            _ => format!("{who} changed “{key}” (cause not recorded)"),
+        },
         Event::NameTaken { kept: true, .. } => {
             format!("{who} has a name conflict with a newer node and keeps its name")
         }
@@ -380,7 +394,6 @@ fn few(nodes: &[NodeId]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rumormill_core::Kind;
     use rumormill_core::store::Key;
     use rumormill_core::{Cause, Instant, MessageKind};
 

@@ -163,10 +163,10 @@ impl View {
             let least =
                 if self.replay.is_some() && write.informed < self.spread.up { "at least " } else { "" };
             let words = format!(
-                "“{}” {} {}, {}: {least}{} of {}",
+                "“{}” from {}, {}{}: {least}{} of {}",
                 write.key,
-                if write.is_recorded { "from" } else { "first seen on" },
                 self.display_name(write.node),
+                if write.is_recorded { "" } else { "first seen " },
                 self.time(write.at_us),
                 write.informed,
                 self.spread.up
@@ -174,6 +174,12 @@ impl View {
             (write.number.to_string(), words)
         }));
         choices
+    }
+
+    /// Returns the node that made the write whose propagation is highlighted.
+    pub fn writer(&self) -> u32 {
+        let chosen = self.write.and_then(|number| self.writes.iter().find(|write| write.number == number));
+        chosen.map_or(self.spread.origin, |write| write.node)
     }
 
     /// Returns the time of the write whose propagation is highlighted.

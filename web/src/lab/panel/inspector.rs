@@ -154,10 +154,12 @@ fn news(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_covered = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
-        (Some((_, 0)), Some(_)) if recorded => "First node known to have the write.".to_owned(),
+        (Some((_, 0)), Some(_)) if recorded && detail.node != view.writer() => {
+            "Loaded the write from disk.".to_owned()
+        }
         (Some((_, 0)), Some(_)) => "Origin of the write.".to_owned(),
         (Some((at_us, _)), Some(_)) if recorded => {
-            format!("Received the write, or a later one to its key, at {}.", view.time(at_us))
+            format!("Received the write at {}.", view.time(at_us))
         }
         (None, Some(_)) if !is_covered || view.is_unrecorded(detail.node) => {
             "Not known to have the write.".to_owned()

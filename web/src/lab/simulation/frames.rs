@@ -12,8 +12,10 @@ use crate::lab::wire::protocol::{
     BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeInternals, NodeState, ReportOptions, Row, Spread, Text, Totals,
 };
+use crate::replay::without_facts::request_of;
 use crate::ui::event_text::{self, Line, Topic};
 use rumormill_core::ordered::Set;
+use rumormill_core::store::ChangeCause;
 use rumormill_core::store::{Entry, Reading};
 use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
 use rumormill_sim::{Latency, NodeView, Sim, Watch};
@@ -107,7 +109,7 @@ fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
         rows: rows_of(run, watch, first, count, &suspected),
         suspect: most_suspected(&suspected).map(|(node, by)| (sim.node(node).id.clone(), by)),
         node: node.map(|node| Box::new(detail(run, &sim.node(node), watch))),
-        lines: lines(&records),
+        lines: lines(&records, &|index| request_of(&records, index)),
         writes: view_data::writes(sim),
         shown: view_data::shown(sim, look),
         message: look.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
@@ -115,13 +117,15 @@ fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
 }
 
 /// Formats the newest trace records as event log lines, oldest first. Each highlighted topic has its own
-/// limit, so that frequent message events cannot displace it.
-pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
+/// limit, so that frequent message events cannot displace it. `cause` returns why the record with a given
+/// index changed a key.
+pub(crate) fn lines(records: &[TraceRecord], cause: &dyn Fn(usize) -> Option<ChangeCause>) -> Vec<Line> {
     let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
-    let mut kept: Vec<&TraceRecord> = records
+    let mut kept: Vec<(usize, &TraceRecord)> = records
         .iter()
+        .enumerate()
         .rev()
-        .filter(|record| {
+        .filter(|(_, record)| {
             let topic = event_text::topic(&record.event);
             let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
             let fits = *room > 0;
@@ -130,7 +134,7 @@ pub(crate) fn lines(records: &[TraceRecord]) -> Vec<Line> {
         })
         .collect();
     kept.reverse();
-    kept.into_iter().map(event_text::line).collect()
+    kept.into_iter().map(|(index, record)| event_text::line_with_cause(record, cause(index))).collect()
 }
 
 fn state(run: &Run, view: &NodeView<'_>) -> NodeState {

@@ -8,3 +8,4 @@ pub mod run;
 pub mod timeline;
 pub mod missing_write;
 pub mod worker;
+mod facts;

@@ -2,6 +2,7 @@
 //! produced by replaying the simulation, because the interactive one computes no hash and keeps only recent
 //! events.
 
+use crate::lab::simulation::facts::FactLog;
 use crate::lab::simulation::frames;
 use crate::lab::simulation::run::Run;
 use crate::lab::simulation::timeline::Timeline;
@@ -61,14 +62,22 @@ pub(in crate::lab) fn rerun(
     let mut run = Run::new(scenario)?;
     run.sim.set_hashing(true);
     run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });
+    let mut facts = FactLog::default();
+    if with_lines {
+        run.sim.keep_watches(u32::MAX);
+    }
     for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
         play(&mut run, *at_us);
         // Ignore errors: an operation that is rejected in this replay was also rejected in the original
         // simulation.
-        let _ = run.perform(operation);
+        let _ = facts.perform(&mut run, operation);
     }
     play(&mut run, to_us);
-    let lines = if with_lines { lines(&header, &run.sim.take_trace()) } else { String::new() };
+    let lines = if with_lines {
+        lines(&header, &facts.finish(&run.sim), &run.sim.take_trace())
+    } else {
+        String::new()
+    };
     Ok(Replayed { hash: run.sim.trace_hash(), lines })
 }
 
@@ -83,7 +92,10 @@ fn play(run: &mut Run, to_us: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::draw::nodes::WriteState;
     use crate::lab::model::presets;
+    use crate::lab::wire::protocol::ReportOptions;
+    use crate::replay::recording::Recording;
     use rumormill_core::TraceRecord;
     use rumormill_sim::Sim;
 
@@ -111,6 +123,47 @@ mod tests {
         sim.run_to_end();
         assert_eq!(sim.trace_hash(), replayed.hash);
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
+    }
+
+    #[test]
+    fn exported_recording_shows_the_same_replication_as_the_simulator() {
+        let increment = |node| Operation::Increment { node, key: "visits".into(), by: 1 };
+        let write = |node, value: &str| Operation::Write { node, key: "k".into(), value: value.into() };
+        let script = [
+            (500_000, write(0, "a")),
+            (1_000_000, Operation::Cut(vec![3, 4, 5])),
+            (1_100_000, increment(0)),
+            (1_100_000, increment(0)),
+            (1_200_000, write(4, "b")),
+            (1_300_000, Operation::Delete { node: 1, key: "k".into() }),
+            (1_900_000, write(2, "c")),
+            (1_900_000, Operation::Crash(2)),
+            (1_900_000, Operation::Restart(2)),
+            (2_000_000, Operation::Heal),
+            (2_500_000, Operation::Crash(5)),
+            (3_000_000, Operation::RestartWithData(5)),
+        ];
+        let scenario = Scenario { nodes: 6, ..Scenario::default() };
+        let lines = rerun(scenario.clone(), &script, 8_000_000, true).expect("a valid run").lines;
+        let mut recording = Recording::open(1, String::new(), lines.as_bytes()).expect("a valid recording");
+        let mut run = Run::new(scenario).expect("a valid run");
+        for at_us in (0..7_000_000).step_by(50_000) {
+            play(&mut run, at_us);
+            script
+                .iter()
+                .filter(|(us, _)| *us == at_us)
+                .for_each(|(_, it)| run.perform(it).expect("a valid operation"));
+            recording.seek(at_us);
+            for watch in run.sim.watches() {
+                let marks = recording
+                    .frame(&ReportOptions { write: Some(watch.number), ..ReportOptions::default() })
+                    .marks;
+                let shown: Vec<_> = marks.iter().map(|mark| mark.news).collect();
+                let actual: Vec<WriteState> = watch.iter().map(|learned| learned.is_some().into()).collect();
+                assert_eq!(shown, actual, "write {} at {at_us}", watch.number);
+            }
+        }
+        assert_eq!(run.sim.watches().count(), 6);
     }
 
     /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.

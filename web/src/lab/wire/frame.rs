@@ -260,10 +260,9 @@ pub struct WriteLine {
     /// The write's position among all writes of the simulation or recording, starting at 1.
     pub number: u64,
     pub at_us: u64,
-    /// The index of the writer. If a recording omits the writer, this is the first node known to have the
-    /// write.
+    /// The index of the writer.
     pub node: u32,
-    /// Whether the writer and the time of this write are known. A recording may lack them.
+    /// Whether `at_us` is the time of the write. Otherwise it is the time of the first recorded receipt.
     pub is_recorded: bool,
     pub key: String,
     /// The number of running nodes that have the write.

@@ -3,32 +3,56 @@
 //! module performs no I/O.
 
 use crate::format::counted;
-use crate::replay::file::lines;
-use rumormill_api::PastView;
+use crate::replay::file::{NodeFacts, lines};
+use rumormill_api::{FactList, PastView};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::sort::sort_by;
 use rumormill_core::{Event, Instant, NodeId, TraceEvent, TraceRecord};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 
 /// Time to wait for the members' traces, in milliseconds. It exceeds the node's own query timeout.
 const PATIENCE_MS: u64 = 4_500;
 
+/// A member's reply to the query `past`.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Past {
+    view: PastView,
+    /// `None` if the member's version does not record facts.
+    facts: Option<FactList>,
+}
+
+// Both parts read raw JSON values, which `#[serde(flatten)]` does not support.
+impl<'de> Deserialize<'de> for Past {
+    fn deserialize<D: Deserializer<'de>>(reply: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        struct Extension {
+            facts: Option<FactList>,
+        }
+        let reply = Box::<RawValue>::deserialize(reply)?;
+        let Extension { facts } = serde_json::from_str(reply.get()).map_err(D::Error::custom)?;
+        Ok(Self { view: serde_json::from_str(reply.get()).map_err(D::Error::custom)?, facts })
+    }
+}
+
 /// Collects the members' traces as their responses arrive.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Gathering {
-    told: Map<NodeId, Option<Result<PastView, String>>>,
+    replies: Map<NodeId, Option<Result<Past, String>>>,
     since_ms: u64,
 }
 
 impl Gathering {
     /// Starts waiting for `members`, which were queried at `now_ms` on the browser's clock.
     pub fn new(members: impl IntoIterator<Item = NodeId>, now_ms: u64) -> Self {
-        Self { told: members.into_iter().map(|member| (member, None)).collect(), since_ms: now_ms }
+        Self { replies: members.into_iter().map(|member| (member, None)).collect(), since_ms: now_ms }
     }
 
     /// Records a member's trace, or the error if the query failed.
-    pub fn take(&mut self, member: NodeId, past: Result<PastView, String>) {
-        self.told.insert(member, Some(past));
+    pub fn take(&mut self, member: NodeId, past: Result<Past, String>) {
+        self.replies.insert(member, Some(past));
     }
 
     /// Extends the deadline after the tab was suspended for `for_ms` milliseconds, because responses may
@@ -39,7 +63,7 @@ impl Gathering {
 
     /// Returns `true` if all members have responded or the deadline has passed.
     pub fn is_done(&self, now_ms: u64) -> bool {
-        now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.told.values().all(Option::is_some)
+        now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.replies.values().all(Option::is_some)
     }
 
     /// Returns the recording in the trace file format. `through` is the observed node.
@@ -47,31 +71,39 @@ impl Gathering {
     /// # Errors
     /// Returns a message for the user if no member returned any records.
     pub fn recording(&self, cluster: &str, through: &NodeId) -> Result<String, String> {
-        let told =
-            self.told.iter().filter_map(|(member, past)| Some((member, past.as_ref()?.as_ref().ok()?)));
-        let told: Vec<(&NodeId, &PastView)> = told.collect();
+        let replies =
+            self.replies.iter().filter_map(|(member, past)| Some((member, past.as_ref()?.as_ref().ok()?)));
+        let replies: Vec<(&NodeId, &Past)> = replies.collect();
         let mut records: Vec<TraceRecord> = Vec::new();
-        for (member, past) in &told {
+        let mut all_facts = Vec::new();
+        for &(member, Past { view: past, facts }) in &replies {
+            if let Some(mut facts) = facts.clone() {
+                facts.evicted_us = facts.evicted_us.map(|us| past.here_us(us));
+                for record in &mut facts.records {
+                    record.at = Instant::from_micros(past.here_us(record.at.as_micros()));
+                }
+                all_facts.push(NodeFacts { node: member.clone(), facts });
+            }
             records.extend(before(member, past));
             records.extend(
                 past.records.iter().map(|record| TraceRecord { at: here(past, record), ..record.clone() }),
             );
         }
         if records.is_empty() {
-            let why = self.told.values().flatten().find_map(|past| past.as_ref().err());
-            return Err(why.cloned().unwrap_or_else(|| "no member told anything in time".to_owned()));
+            let why = self.replies.values().flatten().find_map(|past| past.as_ref().err());
+            return Err(why.cloned().unwrap_or_else(|| "no member responded in time".to_owned()));
         }
         sort_by(&mut records, |a, b| a.at.cmp(&b.at));
         let header = TraceHeader {
             rumormill_trace: TRACE_VERSION,
             of: format!(
-                "cluster {cluster}, from the memory of {}, seen through {through}",
-                counted(told.len(), "member", "members")
+                "cluster {cluster}, {}, collected through {through}",
+                counted(replies.len(), "member", "members")
             ),
             known: false,
             live: true,
         };
-        Ok(lines(&header, &records))
+        Ok(lines(&header, &all_facts, &records))
     }
 }
 
@@ -147,6 +179,13 @@ mod tests {
         Event::Member { id: id(of), incarnation, status: Status::Down, was: Some(Status::Suspect) }
     }
 
+    /// Parses a reply that has the JSON fields `extension` in addition to those of `view`.
+    fn reply(view: &PastView, extension: &str) -> Past {
+        let mut json = serde_json::to_string(view).expect("the view is serialisable");
+        json.insert_str(json.len() - 1, extension);
+        serde_json::from_str(&json).expect("a valid reply")
+    }
+
     fn read(lines: &str) -> Vec<TraceRecord> {
         lines
             .lines()
@@ -171,37 +210,44 @@ mod tests {
             record("n1", 3_000, turned_down("n2")),
         ];
         let mut gathering = Gathering::new([id("n1"), id("n2"), id("n3")], 0);
-        gathering.take(id("n1"), Ok(PastView { members, records, ahead_us: Some(0), within_us: 0 }));
+        let own = PastView { members, records, ahead_us: Some(0), within_us: 0 };
+        gathering.take(id("n1"), Ok(reply(&own, "")));
         let late = PastView {
             members: Vec::new(),
             records: vec![record("n3", 902_500, Event::Round { number: 7 })],
             ahead_us: Some(900_000),
             within_us: 10,
         };
-        gathering.take(id("n3"), Ok(late));
+        let applied = r#"{"applied":{"writer":{"node":"n1","generation":1},"first":1,"last":2,"from":"n1"}}"#;
+        let facts =
+            format!(r#","facts":{{"records":[{{"at":902400,"fact":{applied}}}],"evicted_us":900100}}"#);
+        gathering.take(id("n3"), Ok(reply(&late, &facts)));
         assert!(!gathering.is_done(PATIENCE_MS - 1) && gathering.is_done(PATIENCE_MS));
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 
         let lines = gathering.recording("demo", &id("n1")).expect("two members returned records");
-        assert!(
-            lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, from the memory of 2 members"),
-            "{lines}"
+        assert!(lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, 2 members"), "{lines}");
+        let facts = crate::replay::file::read(lines.as_bytes()).expect("a valid recording").facts;
+        let [NodeFacts { node, facts }] = facts.as_slice() else { panic!("only n3 has facts: {facts:?}") };
+        assert_eq!(
+            (node.as_str(), facts.records[0].at.as_micros(), facts.evicted_us),
+            ("n3", 2_400, Some(100))
         );
-        let told: Vec<(u64, TraceEvent)> =
+        let events: Vec<(u64, TraceEvent)> =
             read(&lines).into_iter().map(|it| (it.at.as_micros(), it.event)).collect();
         let first = |event| (1_000, TraceEvent::Node(event));
         let believed =
             |of: &str, status| Event::Member { id: id(of), incarnation: Incarnation(1), status, was: None };
-        assert!(told.contains(&first(Event::LinkUp { peer: id("n2"), dialed: false })), "{told:?}");
-        assert!(told.contains(&first(Event::LinkUp { peer: id("n3"), dialed: false })), "{told:?}");
-        assert!(told.contains(&first(believed("n2", Status::Suspect))), "{told:?}");
+        assert!(events.contains(&first(Event::LinkUp { peer: id("n2"), dialed: false })), "{events:?}");
+        assert!(events.contains(&first(Event::LinkUp { peer: id("n3"), dialed: false })), "{events:?}");
+        assert!(events.contains(&first(believed("n2", Status::Suspect))), "{events:?}");
         assert!(
-            !told.contains(&first(Event::LinkUp { peer: id("n4"), dialed: false })),
+            !events.contains(&first(Event::LinkUp { peer: id("n4"), dialed: false })),
             "a link without a close code is not assumed to have been up"
         );
-        assert!(told.contains(&(2_500, TraceEvent::Node(Event::Round { number: 7 }))), "{told:?}");
-        assert!(told.is_sorted_by_key(|(at_us, _)| *at_us));
+        assert!(events.contains(&(2_500, TraceEvent::Node(Event::Round { number: 7 }))), "{events:?}");
+        assert!(events.is_sorted_by_key(|(at_us, _)| *at_us));
     }
 
     #[test]
