@@ -20,6 +20,14 @@ async fn compare_runs_each_strategy_and_opens_a_result() {
     })
     .await;
     browser.text(&by_testid("compare-answer"), |text| text.starts_with("Use ")).await;
+    browser
+        .text(".compare-table", |text| text.contains("2 children per node") && text.contains("100%"))
+        .await;
+    let hover = "const chart = document.querySelector('[data-testid=compare-hybrid-calm] .chart');
+        chart.dispatchEvent(new PointerEvent(arguments[0], { clientX: chart.getBoundingClientRect().right, bubbles: true }))";
+    browser.script(hover, vec![json!("pointermove")]).await;
+    browser.text(&by_testid("hover-text"), |text| text.contains("Median: 100%")).await;
+    browser.script(hover, vec![json!("pointerleave")]).await;
     with_axe(&browser).await;
     check(&browser, "compare").await;
     check_wording(&browser).await;
@@ -27,5 +35,7 @@ async fn compare_runs_each_strategy_and_opens_a_result() {
     let here = |name: &str| format!("main > :not([hidden]) {}", by_testid(name));
     browser.text(&here("source-facts"), |text| text.contains("plumtree · 12 nodes")).await;
     browser.text(&here("status-chip"), |text| text == "Converged, 11 of 11").await;
+    click(&browser, "place-compare").await;
+    browser.text(&by_testid("compare-answer"), |text| text.starts_with("Use ")).await;
     browser.assert_quiet_console().await;
 }

@@ -1,7 +1,7 @@
 //! The Replay view, with traces from the simulator and from real nodes, and with invalid files.
 
 use super::page::{
-    LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, press, ring, set, step, text,
+    LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, number, press, ring, set, step, text,
     until_clock, view,
 };
 use crate::page_checks::{check, check_wording, with_axe};
@@ -92,9 +92,12 @@ async fn simulator_trace_plays_in_every_view() {
     open(&browser, &trace).await;
     browser.text(&by_testid("recording-facts"), |text| text.contains("“eventful”, 12 nodes, seed 5")).await;
     assert_eq!(text(&browser, "recording-gaps").await, "", "the recording has no gaps");
+    moment(&browser, 0.0).await;
     click(&browser, "play").await;
     until_clock(&browser, 0.7).await;
     click(&browser, "play").await;
+    // A busy machine may have played past the crash.
+    moment(&browser, 1.0).await;
     browser.text(STATUS, |text| text == "12 of 12 have the write").await;
     moment(&browser, 7.0).await;
     browser.text(STATUS, |text| text == "Partitioned, 6 of 11 have the write, 1 not running").await;
@@ -116,6 +119,66 @@ async fn simulator_trace_plays_in_every_view() {
         check_wording(&browser).await;
     }
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;
+    browser.assert_quiet_console().await;
+}
+
+/// Turns the mouse wheel over the middle of the timeline. Returns `true` if the page prevented scrolling.
+async fn wheel(browser: &Browser, right: i32, down: i32) -> bool {
+    let script = "const [deltaX, deltaY] = arguments;
+        const slider = document.querySelector('[data-testid=scrubber]');
+        const { x, width } = slider.getBoundingClientRect();
+        const options = { deltaX, deltaY, clientX: x + width / 2, bubbles: true, cancelable: true };
+        return !slider.dispatchEvent(new WheelEvent('wheel', options));";
+    browser.script(script, vec![json!(right), json!(down)]).await == json!(true)
+}
+
+#[tokio::test]
+async fn recording_opens_at_latest_incident_and_its_timeline_zooms() {
+    let (browser, _server) = replay().await;
+    // The recording covers ten minutes from 12:00:00 UTC. Node c is suspected after 100 s and down after 105 s.
+    let record = |seconds: u64, event| json!({ "at": (43_200 + 86_400 * 20_000 + seconds) * 1_000_000, "node": "a", "event": { "node": event } });
+    let member =
+        |status, was| json!({ "member": { "id": "c", "incarnation": 1, "status": status, "was": was } });
+    let records = [
+        record(0, member("alive", None)),
+        record(100, member("suspect", Some("alive"))),
+        record(105, member("down", Some("suspect"))),
+        record(600, json!({ "round": { "number": 600 } })),
+    ];
+    drop_file(&browser, "incident.json", &json!(records).to_string()).await;
+    let shows = async |name: &str, expected: &str| {
+        drop(browser.text(&by_testid(name), |text| text.contains(expected)).await)
+    };
+    let marks = async || {
+        number(&browser, "return document.querySelectorAll('.course-marks .mark-incident').length").await
+            as u32
+    };
+    shows("clock", "12:01:45.000").await;
+    shows("hint", "Latest incident: c down").await;
+    assert_eq!(marks().await, 2);
+    browser.click(".recorded-incidents li:last-child button").await;
+    shows("clock", "12:01:40.000").await;
+    press(&browser, "n").await;
+    shows("clock", "12:01:45.000").await;
+
+    click(&browser, "zoom-in").await;
+    shows("zoom-reset", "2 min 30 s of 10 min").await;
+    press(&browser, "w").await;
+    shows("zoom-reset", "38 s of").await;
+    assert_eq!(marks().await, 2, "zooming keeps the playback position visible");
+    with_axe(&browser).await;
+    check(&browser, "replay-zoomed").await;
+    click(&browser, "pan-right").await;
+    until("the incidents to leave the visible range", LIMIT, async || (marks().await == 0).then_some(()))
+        .await;
+    assert!(wheel(&browser, -400, 0).await);
+    until("the incidents to return", LIMIT, async || (marks().await == 2).then_some(())).await;
+    assert!(wheel(&browser, 0, -150).await);
+    shows("zoom-reset", "19 s of").await;
+    click(&browser, "zoom-reset").await;
+    click(&browser, "scrubber").await;
+    shows("hover-text", "12:0").await;
+    browser.text(&by_testid("clock"), |text| text.contains("12:04:5") || text.contains("12:05:0")).await;
     browser.assert_quiet_console().await;
 }
 
@@ -185,6 +248,7 @@ async fn invalid_file_is_rejected_and_current_recording_is_kept() {
         .collect();
     drop_file(&browser, "damaged.jsonl", &damaged.join("\n")).await;
     browser.text(&in_replay("source-facts"), |text| text.contains("damaged.jsonl")).await;
+    click(&browser, "show-gaps").await;
     let gaps = browser.text(&in_replay("recording-gaps"), |text| text.contains("could not be parsed")).await;
     assert!(gaps.contains("First: line 10: "), "{gaps}");
     for (name, text, part) in [
@@ -220,9 +284,11 @@ async fn live_node_trace_opens_and_reports_its_gaps() {
     drop_file(&browser, "node.json", &recorded.to_string()).await;
     browser.text(&by_testid("source-facts"), |text| text.contains("node.json")).await;
     browser.text(&by_testid("recording-facts"), |text| text.contains("Start") && text.contains("UTC")).await;
+    assert!(!text(&browser, "recording-gaps").await.contains("recorded"), "the caveats are collapsed");
+    click(&browser, "show-gaps").await;
     browser.text(&by_testid("recording-gaps"), |text| text.contains("1 of 3 nodes were recorded")).await;
     step(&browser, "to-end").await;
-    browser.text(STATUS, |text| text.ends_with("of 3 known to have the write")).await;
+    browser.text(STATUS, |text| text == "1 of 3 known to have the write").await;
     click(&browser, "open-events").await;
     browser.text(&by_testid("event-list"), |text| text.contains("color")).await;
     browser.assert_quiet_console().await;

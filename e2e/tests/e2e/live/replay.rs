@@ -3,8 +3,11 @@
 use super::page::{cluster_page, kill, show_table, wait_for_all_nodes, wait_for_members, wait_for_state};
 use crate::lab::page::{by_testid, click, step, view};
 use reqwest::Method;
-use rumormill_e2e::Browser;
+use rumormill_e2e::{Browser, until};
 use serde_json::json;
+use std::time::Duration;
+
+const EXPIRY_LIMIT: Duration = Duration::from_secs(30);
 
 /// Maximum number of history entries in Replay: one for each view that was shown and one for Replay itself.
 const STEPS_MAX: usize = 10;
@@ -19,28 +22,39 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let (cluster, _server, browser) = cluster_page(4).await;
     show_table(&browser).await;
     wait_for_members(&browser, "alive", 4).await;
-    let (status, answer) = cluster.send(3, Method::PUT, "keys/color", &json!({ "value": "teal" })).await;
+    let session = json!({ "value": "x", "ttl_ms": 5_000 });
+    let (status, answer) = cluster.send(3, Method::PUT, "keys/session/42", &session).await;
     assert!((200..300).contains(&status), "{status}: {answer}");
-    wait_for_all_nodes(&cluster, "keys/color", "value", json!("teal")).await;
+    wait_for_all_nodes(&cluster, "keys/session/42", "value", json!("x")).await;
     kill(&cluster, 3).await;
     wait_for_members(&browser, "down", 1).await;
+    for node in 0..3 {
+        until("the key to expire", EXPIRY_LIMIT, async || {
+            cluster.get(node, "trace/facts").await?.to_string().contains("expiry").then_some(())
+        })
+        .await;
+    }
 
     browser.click("[data-testid=live-replay]").await;
     let in_replay = |name: &str| format!("[data-testid=replay] {}", by_testid(name));
     let facts = browser.text(&in_replay("recording-facts"), |text| text.contains("cluster rumormill")).await;
-    assert!(facts.contains("from the memory of 3 members, seen through n1"), "{facts}");
-    browser.text(&in_replay("recording-gaps"), |text| text.contains("came from unrecorded nodes")).await;
-    browser.text(&in_replay("status-chip"), |text| text == "No writes recorded yet").await;
+    assert!(facts.contains("3 members, collected through n1"), "{facts}");
+    browser.text(&in_replay("hint"), |text| text == "Latest incident: n4 down").await;
     view(&browser, "table").await;
     let dead = format!("{} .state-cell", in_replay("row-3"));
+    step(&browser, "to-start").await;
+    browser.text(&in_replay("status-chip"), |text| text == "No writes recorded yet").await;
     browser.text(&dead, |text| text == "alive").await;
     step(&browser, "to-end").await;
     browser.text(&dead, |text| text == "down").await;
+    // The key has expired on each node, which is not a write.
     browser.text(&in_replay("status-chip"), |text| text == "3 of 3 have the write, 1 not running").await;
+    click(&browser, "open-events").await;
+    browser.text(&in_replay("event-list"), |text| text.contains("n2: the TTL of “session/42” expired")).await;
     click(&browser, "select-3").await;
-    browser.text(&in_replay("node-news"), |text| text.contains("First node known to have")).await;
+    browser.text(&in_replay("node-news"), |text| text == "Origin of the write.").await;
     click(&browser, "select-1").await;
-    browser.text(&in_replay("node-news"), |text| text.contains("Received the write, or a later one")).await;
+    browser.text(&in_replay("node-news"), |text| text.starts_with("Received the write at")).await;
     browser.screenshot("live-rewound").await;
 
     for _ in 0..STEPS_MAX {
