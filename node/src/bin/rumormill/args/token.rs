@@ -1,6 +1,6 @@
 //! The arguments of `rumormill token`.
 
-use super::KeyArgs;
+use super::key::KeyArgs;
 use clap::Args as ClapArgs;
 use rumormill_api::Role;
 use rumormill_node::builder::DEFAULT_CLUSTER;
