@@ -162,7 +162,7 @@ const LIST_TOO_LONG: &str = "list exceeds the size limit";
 const PREALLOCATED_MAX: usize = 1_024;
 
 /// Encodes `value` as a record body, without the length prefix.
-pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
     let room = Trimmed { bytes: Vec::with_capacity(INITIAL_CAPACITY), zeros: 0 };
     postcard::serialize_with_flavor(value, room).expect("these types always encode")
 }
@@ -201,7 +201,7 @@ impl ser_flavors::Flavor for Trimmed {
 }
 
 /// Decodes a record body, which may have been written by a different version.
-pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     decode_with::<T, ()>(body).map(|(value, ())| value)
 }
 

@@ -64,6 +64,10 @@ impl<S: State> Engine<S> {
         {
             self.first_sync.on_contact(peer, now);
         }
+        if kind.is_payload() && self.state.uses_notes() {
+            // A browser client must not be able to attribute its writes to another client.
+            self.state.on_notes(if self.links.is_browser_client(from) { &[] } else { &extensions.notes });
+        }
         let news = self.on_message(from, frame.message, &extensions, now)?;
         self.on_ack_extensions(from, &extensions, now);
         if self.config.tracing {

@@ -37,6 +37,7 @@ impl<S: State> Engine<S> {
                 | wire::ORIGINS
                 | wire::ACKS
                 | if self.instances.is_empty() { 0 } else { wire::INSTANCES }
+                | if self.state.uses_notes() { wire::NOTES } else { 0 }
                 | self.sync_flag().to_features()
                 | if self.is_admitted { 0 } else { wire::JOINS },
             node: record.id,

@@ -26,11 +26,21 @@ pub(super) struct Outgoing<S: State> {
     /// Whether the message requests an acknowledgement.
     requests_ack: bool,
     pub(super) instances: Option<InstanceSync>,
+    /// The state's notes on the message's delta.
+    notes: Vec<u8>,
 }
 
 impl<S: State> Outgoing<S> {
     pub(super) fn new(message: MessageOf<S>, cause: Cause) -> Self {
-        Self { message, cause, writes: 0, until: None, requests_ack: false, instances: None }
+        Self {
+            message,
+            cause,
+            writes: 0,
+            until: None,
+            requests_ack: false,
+            instances: None,
+            notes: Vec::new(),
+        }
     }
 
     /// Returns an empty `Members` message. It has no effect on the receiver, and only carries extensions.
@@ -161,12 +171,15 @@ impl<S: State> Engine<S> {
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<Outgoing<S>> {
         let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
             if self.links.can(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
+        let has_notes =
+            self.state.uses_notes() && self.links.can(id, wire::NOTES) && !self.links.is_browser_client(id);
         let outbox = self.pending.get_mut(id)?;
         if purpose == Purpose::Eager {
             let requests_ack = core::mem::take(&mut outbox.ack_request);
             if let Some((news, until)) = outbox.take_updates(now) {
+                let notes = if has_notes { self.state.notes(&news.delta, None) } else { Vec::new() };
                 let rumor = Outgoing::new(Message::Rumor { delta: news.delta }, Cause::Tree);
-                return Some(Outgoing { writes: news.writes.len(), until, requests_ack, ..rumor });
+                return Some(Outgoing { writes: news.writes.len(), until, requests_ack, notes, ..rumor });
             }
             if requests_ack {
                 return Some(Outgoing { requests_ack, ..Outgoing::empty(Cause::Tree) });
@@ -197,10 +210,13 @@ impl<S: State> Engine<S> {
                 return Some(Outgoing::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer));
             }
             let part = self.state.delta(&theirs, now);
+            let notes =
+                part.as_ref().filter(|_| has_notes).map(|part| self.state.notes(&part.delta, Some(&theirs)));
             let digest = (pull || part.is_none()).then(|| Record(summary(&mut self.state, Some(&theirs))));
             let (delta, writes) = part.map_or((None, 0), |part| (Some(part.delta), part.writes.len()));
             return Some(Outgoing {
                 writes,
+                notes: notes.unwrap_or_default(),
                 ..Outgoing::new(Message::Delta { delta, digest }, Cause::Answer)
             });
         }
@@ -238,10 +254,10 @@ impl<S: State> Engine<S> {
 
     /// Sends a message with the fields in `extra`, in addition to the usual extensions.
     pub(super) fn send_extended(&mut self, link: LinkId, to: &NodeId, next: Outgoing<S>, extra: Extensions) {
-        let Outgoing { message, cause, writes, until, requests_ack, instances } = next;
+        let Outgoing { message, cause, writes, until, requests_ack, instances, notes } = next;
         let instances = instances.map(Record);
         let mut extensions =
-            Extensions { until, instances, tree_s: self.broadcast.tree_s(self.now), ..extra };
+            Extensions { until, instances, notes, tree_s: self.broadcast.tree_s(self.now), ..extra };
         if requests_ack {
             extensions.ack_request = self.take_ack_request(to);
         }
@@ -256,11 +272,18 @@ impl<S: State> Engine<S> {
         self.last_number += 1;
         let frame = Frame { number: self.last_number, message };
         let is_preview = self.config.preview && codec == Codec::Postcard;
-        let frame = if is_preview {
-            wire::preview(&frame, &extensions)
-        } else {
-            wire::encode_with(&frame, &extensions, codec)
+        let encode = |extensions: &Extensions| {
+            if is_preview {
+                wire::preview(&frame, extensions)
+            } else {
+                wire::encode_with(&frame, extensions, codec)
+            }
         };
+        let mut frame = encode(&extensions);
+        if frame.len() > wire::FRAME_BYTES_MAX && !extensions.notes.is_empty() {
+            // Notes are optional, so they must not keep a large entry from being replicated.
+            frame = encode(&Extensions { notes: Vec::new(), ..extensions });
+        }
         if frame.len() > wire::FRAME_BYTES_MAX {
             return match kind {
                 // Anti-entropy transfers these writes in batches instead.

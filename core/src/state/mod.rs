@@ -212,6 +212,23 @@ pub trait State: Sized {
         Ok((self.merge(delta, None, now)?, Batch { is_first: true, is_progress: false }))
     }
 
+    /// Returns `true` if the state exchanges notes: optional data that accompanies a delta and does not affect
+    /// the merge. The result must not change while an engine runs.
+    fn uses_notes(&self) -> bool {
+        false
+    }
+
+    /// Returns the notes to send with `delta`, which responds to the digest `theirs` if there is one.
+    fn notes(&self, delta: &Self::Delta, theirs: Option<&Self::Digest>) -> Vec<u8> {
+        let _ = (delta, theirs);
+        Vec::new()
+    }
+
+    /// Called before a received delta is merged, with its notes. They are empty if the sender attached none.
+    fn on_notes(&mut self, notes: &[u8]) {
+        let _ = notes;
+    }
+
     /// Returns `true` if the state is still missing writes from the sync target that
     /// [`merge_batch`](Self::merge_batch) recorded.
     fn has_deficit(&self) -> bool {

@@ -6,6 +6,7 @@
 
 use super::delta::Rumor;
 use super::entry_key::Place;
+use super::recorder::ChangeSource;
 use super::runs::SEQUENCE_MAX;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Write};
@@ -261,13 +262,14 @@ impl Store {
         self.renew_writer_if_exhausted();
         self.sequence += 1;
         let dot = Dot { writer: self.own, sequence: self.sequence };
-        let stamp = if let Content::Value(_) = content {
+        let stamp = if matches!(content, Content::Value(_)) || self.recording.covers(place) {
             self.clock.tick(self.unix(self.now))
         } else {
             Hlc::default()
         };
         let write = Write { dot, stamp, ends, content };
         let rumor = self.rumor(place, &write, &replaced);
+        self.recording.source = ChangeSource::Local;
         edit.merged.changes.extend(self.change(place, &replaced, Vec::from([write])));
         self.note_own(place, &rumor.writes[0]);
         self.see_passed();

@@ -48,6 +48,7 @@ mod unconfirmed;
 mod limits;
 mod memory;
 mod read;
+mod recorder;
 mod save;
 #[cfg(test)]
 mod tests;
@@ -60,6 +61,8 @@ pub use entry_key::Place;
 pub use facts::{ChangeCause, Fact, FactRecord};
 pub use limits::Limits;
 pub use read::{Entry, Reading};
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use recorder::{ChangeSource, KeyRange, Recorder, RegisterChange, RegisterWrite, SentDelta};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
@@ -84,6 +87,7 @@ use deficit::Deficit;
 use entries::Entries;
 use facts::Ledger;
 use memory::Memory;
+use recorder::Recording;
 use repair::Repair;
 use rumors::Rumors;
 use save::Unsaved;
@@ -155,6 +159,7 @@ pub struct Store {
     /// Hash of all values without a TTL.
     contents: StateHash,
     rumors: Rumors,
+    recording: Recording,
     questions: Questions,
     repair: Repair,
     deficit: Deficit,
@@ -183,6 +188,13 @@ struct VisibleValue {
     sum: i64,
     /// Hash of the writes that a read returns.
     hash: u64,
+}
+
+impl VisibleValue {
+    /// Returns the ID of a register's winning write.
+    fn id(self) -> Option<u64> {
+        self.is_visible.then_some(self.hash)
+    }
 }
 
 impl Store {
@@ -220,6 +232,7 @@ impl Store {
             memory: Memory::default(),
             contents: StateHash::default(),
             rumors: Rumors::default(),
+            recording: Recording::default(),
             questions: Questions::default(),
             repair: Repair::default(),
             deficit: Deficit::default(),
@@ -299,10 +312,14 @@ impl Store {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
         let kind = place.kind();
+        let recorded = self.recording.begin(place, &more);
         let visible = |entry: &[Write]| read::visible_value(kind, entry, &self.context);
         let (removed, before, after) = self.entries.replace(place, gone, more, visible);
         removed.iter().for_each(|write| self.forget_write(place, write));
         self.count(place, before, after);
+        if let Some(recorded) = recorded {
+            self.report_change(place, recorded, &removed, [before.id(), after.id()]);
+        }
         let change = (before != after).then(|| Change { key: Key::stored(place.key()), kind })?;
         self.record_change(&change, cause);
         Some(change)
@@ -440,6 +457,18 @@ impl State for Store {
         now: Instant,
     ) -> Result<(Merged, Batch), InvalidDelta> {
         self.merge_tracked(delta, adopt, now)
+    }
+
+    fn uses_notes(&self) -> bool {
+        self.recording.recorder.is_some()
+    }
+
+    fn notes(&self, delta: &Delta, theirs: Option<&Question>) -> Vec<u8> {
+        self.notes_for(delta, theirs)
+    }
+
+    fn on_notes(&mut self, notes: &[u8]) {
+        self.recording.recorder.iter().for_each(|recorder| recorder.on_notes(notes));
     }
 
     fn has_deficit(&self) -> bool {

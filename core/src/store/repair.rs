@@ -43,6 +43,7 @@
 use super::context::{NOTHING, Seen};
 use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
 use super::entry_key::Place;
+use super::recorder::{ChangeSource, KeyRange};
 use super::runs::Runs;
 use super::write::{Dot, NEVER, Sent, Write, sorted};
 use super::{Merged, Store};
@@ -285,6 +286,7 @@ impl Store {
         let mut end = page.end;
         let listed: Map<Place, Vec<PageWrite>> = page.entries.into_iter().collect();
         let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
+        let is_listing = page.others.is_some() && only.is_none();
         if let Some(others) = page.others {
             let others: Lacking = others.into_iter().collect();
             let from = self.entries.iter_from(start);
@@ -310,6 +312,7 @@ impl Store {
             if page.mends {
                 news.extend(gone.into_iter().filter_map(|dot| self.write_again(&place, dot)));
             } else {
+                self.recording.source = ChangeSource::Repair;
                 merged.changes.extend(self.change(&place, &gone, Vec::new()));
             }
         }
@@ -333,7 +336,11 @@ impl Store {
                 merged.repaired.push(self.write_id(sent.dot));
                 writes.push(self.receive(&place, sent, merged));
             }
+            self.recording.source = ChangeSource::Repair;
             merged.changes.extend(self.change(&place, &gone, writes));
+        }
+        if is_listing {
+            self.report_listing(KeyRange { start, end: end.as_deref() });
         }
         drop(known);
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {

@@ -47,6 +47,9 @@ pub(crate) const ACKS: u64 = 64;
 /// instance list, because the bit makes the handshake longer. [`InstanceSync::asks`] covers the other links.
 pub(crate) const INSTANCES: u64 = 128;
 
+/// Feature bit in a [`Hello`]: the sender uses `Extensions::notes`.
+pub(crate) const NOTES: u64 = 256;
+
 /// Maximum number of hashes in the `writers` list of an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
 
@@ -132,6 +135,9 @@ pub(crate) struct Extensions {
     /// Replicates instance lists. Set on `Members` messages.
     #[serde(default)]
     pub(crate) instances: Option<Record<InstanceSync>>,
+    /// Data about the message's writes, as encoded by `State::notes`. Set on `Rumor` and `Delta` messages.
+    #[serde(default)]
+    pub(crate) notes: Vec<u8>,
 }
 
 /// The writes of one node from the first up to a sequence number.
