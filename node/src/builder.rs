@@ -4,6 +4,7 @@
 #[cfg(feature = "consul")]
 use crate::consul::ConsulServer;
 use crate::handle::{Inner, NodeHandle};
+use crate::history::saver::{self, Saver};
 use crate::http::frontend::{Frontend, bind};
 use crate::http::{self, Access, Authenticator, HostName, InvalidOrigin, KeySource, Origin, Page};
 use crate::net::address::{
@@ -12,6 +13,7 @@ use crate::net::address::{
 use crate::net::discovery::{self, Lookup};
 use crate::net::faults::Faults;
 use crate::observability::events::Events;
+use crate::os::cgroup;
 use crate::revocation::follow_revoked;
 use crate::runtime::capacity::Capacity;
 use crate::runtime::clock::{Clock, first_writer};
@@ -22,6 +24,7 @@ use axum::Extension;
 use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::config::{AckLimit, CrashDetection};
+use rumormill_core::engine::SyncState;
 use rumormill_core::id::InvalidName;
 use rumormill_core::store::Limits;
 use rumormill_core::{
@@ -50,6 +53,15 @@ pub const DEFAULT_LISTEN: &str = "127.0.0.1:7700";
 
 /// The default limit on the total size of keys and values: 1 GiB.
 pub const STORE_BYTES_MAX: u64 = 1 << 30;
+
+/// The default limit on the size of the history: 16 MiB.
+pub const HISTORY_BYTES_MAX: u64 = 16 << 20;
+
+/// The default time for which the history keeps a replaced version: 7 days.
+pub const HISTORY_RETENTION: std::time::Duration = std::time::Duration::from_secs(7 * 24 * 3_600);
+
+/// By default, the history uses at most the cgroup's memory limit divided by this number.
+const HISTORY_MEMORY_DIVISOR: u64 = 16;
 
 /// The entry point for starting a node. See [`Node::builder`].
 #[derive(Debug)]
@@ -102,6 +114,8 @@ pub struct NodeBuilder {
     pub(crate) look_up: Option<Lookup>,
     store_bytes_max: Option<u64>,
     store_memory_max: Option<u64>,
+    history_bytes_max: Option<u64>,
+    history_retention: Option<std::time::Duration>,
     sync_timeout: Option<std::time::Duration>,
     tuning: Tuning,
     seed: Option<u64>,
@@ -317,6 +331,24 @@ impl NodeBuilder {
         self
     }
 
+    /// Limits the size of the [history](crate::history), both in memory and in the data directory. 0 disables the
+    /// history and removes its file.
+    ///
+    /// Defaults to [`HISTORY_BYTES_MAX`], or to a sixteenth of the cgroup's memory limit if that is less.
+    #[must_use]
+    pub fn history_bytes_max(mut self, bytes: u64) -> Self {
+        self.history_bytes_max = Some(bytes);
+        self
+    }
+
+    /// Sets how long the [history](crate::history) keeps a version after it was replaced. Defaults to
+    /// [`HISTORY_RETENTION`].
+    #[must_use]
+    pub fn history_retention(mut self, retention: std::time::Duration) -> Self {
+        self.history_retention = Some(retention);
+        self
+    }
+
     /// Sets how long the first sync may make no progress before the node becomes ready but
     /// [incomplete](crate::SyncState::Incomplete). The default is 120 s.
     #[must_use]
@@ -476,10 +508,15 @@ impl NodeBuilder {
         let is_named = name.is_some();
         let node = name.map_or_else(|| checked_name(&default_name(local.port())), Ok)?;
         let writer = Writer { node, generation: first_writer(&clock) };
-        let (mut store, contacts, disk) = match self.data_dir {
+        let (store, contacts, disk) = match self.data_dir.clone() {
             Some(folder) => open_disk(folder, cluster, writer, is_named).await?,
             None => (Store::new(writer.node, writer.generation), Vec::new(), None),
         };
+        let history_settings = saver::Settings {
+            bytes_max: self.history_bytes_max.unwrap_or_else(default_history_bytes_max),
+            retention: self.history_retention.unwrap_or(HISTORY_RETENTION),
+        };
+        let (mut store, history) = saver::load(store, self.data_dir.clone(), history_settings).await;
         let id = store.writer().node.clone();
         let config = EngineConfig {
             address: Some(address.clone()),
@@ -522,8 +559,13 @@ impl NodeBuilder {
         let (mut driver, caller, acceptor) = Driver::new(engine, clock, events, self.faults);
         (driver.proofs, driver.protection) = (proofs.clone(), protection);
         driver.capacity = capacity;
-        driver.after_outputs =
-            |driver| driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
+        driver.history = history.clone();
+        driver.after_outputs = |driver| {
+            driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
+            if let (Some(history), SyncState::Synced) = (&driver.history, driver.engine.sync_status().state) {
+                history.on_synced();
+            }
+        };
         if protection == Protection::None {
             warn!(node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
@@ -535,6 +577,13 @@ impl NodeBuilder {
         if let Some((keeper, _)) = disk {
             tokio::spawn(keeper.run(caller.clone()));
         }
+        let history =
+            history.map(|history| {
+                let caller = caller.clone();
+                Saver::spawn(history, self.data_dir, history_settings.retention, async move {
+                    caller.ended().await
+                })
+            });
         let (serving, served) = tokio::sync::watch::channel(());
         if !names.is_empty() {
             tokio::spawn(discovery::follow(names, look_up, caller.clone()));
@@ -552,6 +601,7 @@ impl NodeBuilder {
             gate,
             served,
             disk: watch,
+            history,
             log,
             reserved: Default::default(),
             #[cfg(feature = "dns")]
@@ -613,6 +663,11 @@ async fn open_disk(
         error!(folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, Some(disk)))
+}
+
+fn default_history_bytes_max() -> u64 {
+    cgroup::memory_limit()
+        .map_or(HISTORY_BYTES_MAX, |limit| HISTORY_BYTES_MAX.min(limit / HISTORY_MEMORY_DIVISOR))
 }
 
 /// Describes the setting that makes the node reachable from other machines, if there is one.

@@ -24,6 +24,7 @@
 //! | Configure and start a node | [`NodeBuilder`] |
 //! | Read and write keys, counters and sets | [`NodeHandle`], [`Change`], [`Condition`] |
 //! | React to changes | [`Watch`], [`MemberEvents`] |
+//! | List and restore earlier values | [`history`] |
 //! | Publish and find services | [`NodeHandle::register`], [`cluster`], [`owners`] |
 //! | Authenticate nodes and clients | [`trust`] |
 //! | Call a node in another process | [`client::Client`] |
@@ -37,6 +38,7 @@ pub mod builder;
 pub mod handle;
 pub mod write;
 pub mod watch;
+pub mod history;
 pub mod services;
 pub mod cluster;
 pub mod owners;

@@ -10,6 +10,7 @@ use crate::runtime::store_driver::{StoreDriver, sync_view};
 use rumormill_api::EntryView;
 use rumormill_core::store::{InvalidKey, InvalidValue, Key, Store, Value, WriteError};
 use rumormill_core::{Engine, Instant, Kind, Status, TraceEvent};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -315,6 +316,7 @@ impl NodeHandle {
         if write_needs_gate(&change, &condition) {
             self.pass_gate().await?;
         }
+        let token = self.author();
         self.call(move |driver| {
             if !is_active_member(&driver.engine) {
                 return Err(ChangeError::Left);
@@ -328,22 +330,41 @@ impl NodeHandle {
                     });
                 }
             }
-            // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
-            if !key.as_str().starts_with(OWN_PREFIX) {
-                let store = driver.engine.state();
-                driver.capacity.admit(store, || change.growth(store, &key)).map_err(Exceeded::into_error)?;
-            }
-            let now = driver.now();
-            let (kind, what) = (change.kind(), change.describe());
-            let changed = change.make(&mut driver.engine, &key, now)?;
-            if changed {
-                note(driver, &key, what);
-            }
+            let kind = change.kind();
+            let changed = apply(driver, &key, change, token)?;
             let entry = kind.and_then(|kind| convert::entry_of(&driver.engine, &key, kind));
             Ok((changed, entry))
         })
         .await?
     }
+}
+
+/// Applies a change if the store's limits allow it, and attributes it to the access token called `token`. Returns
+/// `true` if the store has changed.
+pub(crate) fn apply(
+    driver: &mut StoreDriver,
+    key: &Key,
+    change: Checked,
+    token: Option<Arc<str>>,
+) -> Result<bool, ChangeError> {
+    if !is_active_member(&driver.engine) {
+        return Err(ChangeError::Left);
+    }
+    // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
+    if !key.as_str().starts_with(OWN_PREFIX) {
+        let store = driver.engine.state();
+        driver.capacity.admit(store, || change.growth(store, key)).map_err(Exceeded::into_error)?;
+    }
+    let (now, what) = (driver.now(), change.describe());
+    let attributed = driver.history.as_ref().filter(|_| token.is_some());
+    attributed.inspect(|history| history.set_token(token));
+    let changed = change.make(&mut driver.engine, key, now);
+    attributed.inspect(|history| history.set_token(None));
+    let changed = changed?;
+    if changed {
+        note(driver, key, what);
+    }
+    Ok(changed)
 }
 
 impl Written {

@@ -1,8 +1,157 @@
 //! API routes for the history of registers, and for rollback.
 
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::authorization::Attributed;
+use super::problem::{Body, Failure, Named, QueryString, problem};
 use crate::handle::NodeHandle;
+use crate::history::HistoryError;
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use rumormill_api::history::{ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackView};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+/// Maximum value of the `limit` parameter.
+const LIMIT_MAX: u32 = 1_000;
+
+/// Default value of the `limit` parameter.
+const LIMIT_DEFAULT: u32 = 100;
 
 pub(super) fn router() -> OpenApiRouter<NodeHandle> {
     OpenApiRouter::new()
+        .routes(routes!(key_history, purge_history))
+        .routes(routes!(recent_changes))
+        .routes(routes!(rollback_key))
+        .routes(routes!(rollback_prefix))
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct HistoryQuery {
+    /// Maximum number of versions. The default is 100.
+    #[param(minimum = 1, maximum = 1_000)]
+    limit: Option<u32>,
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct ChangesQuery {
+    /// List only the keys that start with this prefix.
+    #[serde(default)]
+    #[param(required = false)]
+    prefix: String,
+    /// List only the versions that were written before this time, in microseconds since the Unix epoch.
+    before_us: Option<u64>,
+    /// Maximum number of versions. The default is 100.
+    #[param(minimum = 1, maximum = 1_000)]
+    limit: Option<u32>,
+}
+
+fn checked(limit: Option<u32>) -> Result<usize, Failure> {
+    match limit.unwrap_or(LIMIT_DEFAULT) {
+        limit @ 1..=LIMIT_MAX => Ok(limit as usize),
+        _ => {
+            let detail = format!("limit must be 1 to {LIMIT_MAX}");
+            Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail))
+        }
+    }
+}
+
+fn failure(error: HistoryError) -> Failure {
+    let detail = error.to_string();
+    let (status, kind, title) = match error {
+        HistoryError::Change(error) => return error.into(),
+        HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
+        HistoryError::NoSuchVersion { .. } => (StatusCode::NOT_FOUND, "no-such-version", "No such version"),
+        HistoryError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "Keys have changed"),
+        HistoryError::Interrupted { .. } => {
+            (StatusCode::CONFLICT, "rollback-interrupted", "Rollback interrupted")
+        }
+        HistoryError::PreviousUnknown { .. }
+        | HistoryError::TooOld { .. }
+        | HistoryError::Gap { .. }
+        | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
+    };
+    problem(status, kind, title, detail)
+}
+
+/// Lists the versions of a register that this node has seen.
+///
+/// The history is bounded, and anti-entropy repair skips overwritten versions, so it is not a complete audit log.
+#[utoipa::path(get, path = "/history/keys/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+    HistoryQuery,
+), responses(
+    (status = 200, description = "The versions, newest first", body = KeyHistory),
+))]
+async fn key_history(
+    State(node): State<NodeHandle>,
+    Named(key): Named,
+    QueryString(HistoryQuery { limit }): QueryString<HistoryQuery>,
+) -> Result<Json<KeyHistory>, Failure> {
+    node.history(&key, checked(limit)?).await.map(Json).map_err(failure)
+}
+
+/// Purges the earlier versions of a register on all nodes.
+///
+/// The purge also reaches nodes that return later. The current value stays, and is not kept when it is replaced.
+#[utoipa::path(delete, path = "/history/keys/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "This node has purged the versions", body = PurgeView),
+))]
+async fn purge_history(
+    State(node): State<NodeHandle>,
+    Named(key): Named,
+) -> Result<Json<PurgeView>, Failure> {
+    node.purge_history(&key).await.map(Json).map_err(failure)
+}
+
+/// Lists the recent versions of all registers.
+#[utoipa::path(get, path = "/history/changes", tag = "store", params(ChangesQuery), responses(
+    (status = 200, description = "The versions, newest first", body = ChangeList),
+))]
+async fn recent_changes(
+    State(node): State<NodeHandle>,
+    QueryString(ChangesQuery { prefix, before_us, limit }): QueryString<ChangesQuery>,
+) -> Result<Json<ChangeList>, Failure> {
+    Ok(Json(node.recent_changes(&prefix, before_us, checked(limit)?).await?))
+}
+
+/// Writes an earlier version of a register as a new write.
+#[utoipa::path(post, path = "/rollback/keys/{*key}", tag = "store", request_body = KeyRollback, params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "The change, unless the key already has that value", body = RollbackView),
+    (status = 404, description = "This node does not have the version"),
+    (status = 409, description = "The history is disabled or has a gap, or the key has another kind"),
+    (status = 507, description = "The store is full"),
+))]
+async fn rollback_key(
+    Attributed(node): Attributed,
+    Named(key): Named,
+    Body(request): Body<KeyRollback>,
+) -> Result<Json<RollbackView>, Failure> {
+    node.rollback(&key, request).await.map(Json).map_err(failure)
+}
+
+/// Restores the registers under a prefix to their state at an earlier time.
+///
+/// Deleted keys return, and keys that were created since are deleted. The writes are not atomic.
+#[utoipa::path(post, path = "/rollback", tag = "store", request_body = PrefixRollback, responses(
+    (status = 200, description = "The changes, and the keys that cannot be restored", body = RollbackView),
+    (status = 409, description = "The history is disabled or incomplete, `plan` is outdated, or a later write failed"),
+    (status = 507, description = "The store is full"),
+))]
+async fn rollback_prefix(
+    Attributed(node): Attributed,
+    Body(request): Body<PrefixRollback>,
+) -> Result<Json<RollbackView>, Failure> {
+    node.rollback_prefix(request).await.map(Json).map_err(failure)
 }

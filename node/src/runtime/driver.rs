@@ -6,6 +6,7 @@
 use super::acks::AckReceivers;
 use super::capacity::Capacity;
 use super::clock::{self, Clock, PeerClocks};
+use crate::history::record::History;
 use crate::net::faults::Faults;
 use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
 use crate::observability::log;
@@ -189,6 +190,8 @@ pub(crate) struct Driver<S: State, L> {
     /// The protection level that `status` reports.
     pub(crate) protection: Protection,
     pub(crate) capacity: Capacity,
+    /// The history of the store's registers, unless it is disabled.
+    pub(crate) history: Option<Arc<History>>,
     pub(crate) acks: AckReceivers,
     /// Called whenever the engine's outputs have been performed.
     pub(crate) after_outputs: fn(&mut Self),
@@ -248,6 +251,7 @@ where
             proofs: None,
             protection: Protection::Loopback,
             capacity: Capacity::UNLIMITED,
+            history: None,
             acks: AckReceivers::default(),
             after_outputs: |_| {},
             watchdog: Watchdog::default(),

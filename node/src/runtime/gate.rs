@@ -28,7 +28,7 @@ pub(crate) enum Need {
     Depends,
     /// The operation waits for the gate. On a partial member list it would name the wrong nodes.
     Ready,
-    /// As `Ready`, and the operation refuses an incomplete store unless it is forced.
+    /// As `Ready`, and the operation refuses an incomplete store. Some commands can be forced.
     Synced,
 }
 
@@ -80,7 +80,7 @@ const RULES: [Rule; 5] = [
             "put", "increment", "set_add", "flush", "join", "forget", "drain", "leave", "leave_within",
             "left_behind", "tuning", "tune", "log_filter", "set_log_filter", "trace", "publish", "withdraw",
             "reserve_services", "set_tags", "services", "exchange_keys", "revoke",
-            "wait_for_acks",
+            "wait_for_acks", "history", "recent_changes",
             "register", "deregister", "set_health", "set_maintenance", "local_instance", "local_instance_by_check",
             "local_instances", "check_unreserved", "catalog", "catalog_changes",
         ],
@@ -98,14 +98,21 @@ const RULES: [Rule; 5] = [
         need: Need::Ready,
         routes: &[
             "DELETE /api/v1/keys/{key}", "GET /api/v1/owners/{key}", "GET /api/v1/watch/owners/{key}",
-            "GET /api/v1/watch/cluster", "GET /api/v1/prometheus/targets",
+            "GET /api/v1/watch/cluster", "GET /api/v1/prometheus/targets", "GET /api/v1/history/changes",
+            "GET /api/v1/history/keys/{key}", "DELETE /api/v1/history/keys/{key}", "POST /api/v1/rollback/keys/{key}",
         ],
-        commands: &["del", "owners", "render"],
+        commands: &["del", "owners", "render", "history"],
         calls: &[
             "delete", "set_remove", "owners", "watch_owners", "watch_cluster", "watch_catalog", "accept_data_loss",
+            "rollback", "purge_history",
         ],
     },
-    Rule { need: Need::Synced, routes: &[], commands: &["backup", "restore"], calls: &[] },
+    Rule {
+        need: Need::Synced,
+        routes: &["POST /api/v1/rollback"],
+        commands: &["backup", "restore", "rollback"],
+        calls: &["rollback_prefix"],
+    },
 ];
 
 /// Returns the path pattern of every route.

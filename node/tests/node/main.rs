@@ -19,6 +19,8 @@ mod access;
 mod trust;
 /// Value kinds, conditional writes, paging and watches, through the handle and over HTTP.
 mod store;
+/// The history of registers, and rollback.
+mod history;
 /// Limits on the size of the store.
 mod capacity;
 /// Service instances and Prometheus service discovery.

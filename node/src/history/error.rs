@@ -1,0 +1,90 @@
+//! The errors of history and rollback calls.
+
+use crate::handle::Stopped;
+use crate::runtime::clock;
+use crate::write::ChangeError;
+use rumormill_core::store::InvalidKey;
+
+/// The reason that a history or rollback call failed. Unless stated otherwise, nothing was written.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum HistoryError {
+    /// The node records no history.
+    #[error("this node records no history, because `history_bytes_max` is 0; use another node")]
+    Disabled,
+    /// The node does not have the requested version.
+    #[error("this node has no {} of '{key}'; list its versions with `rumormill history`", describe(.version.as_deref()))]
+    #[non_exhaustive]
+    NoSuchVersion {
+        /// The key.
+        key: String,
+        /// The requested version, or `None` for the previous one.
+        version: Option<String>,
+    },
+    /// The version directly before the current one may be missing.
+    #[error(
+        "this node may have missed the previous version of '{key}'; select a version from `rumormill history`, or use \
+         another node"
+    )]
+    #[non_exhaustive]
+    PreviousUnknown {
+        /// The key.
+        key: String,
+    },
+    /// The history does not reach back to the requested time.
+    #[error(
+        "this node's history is complete only for the last {} s; choose a later time, or use another node",
+        clock::unix().as_micros().saturating_sub(*.since_us) / 1_000_000
+    )]
+    #[non_exhaustive]
+    TooOld {
+        /// The earliest possible time, in microseconds since the Unix epoch.
+        since_us: u64,
+    },
+    /// The version that a key had at the requested time may be missing.
+    #[error(
+        "this node's history of '{key}' has a gap at that time; choose another time or a narrower prefix, or use the \
+         node that made the writes"
+    )]
+    #[non_exhaustive]
+    Gap {
+        /// The first such key.
+        key: String,
+    },
+    /// The node is known to be missing data.
+    #[error("this node is missing data, so it cannot know which keys existed; use another node")]
+    NotSynced,
+    /// The rollback would make other changes than its dry run reported.
+    #[error("keys have changed since the dry run; review the changes again")]
+    PlanChanged,
+    /// A write failed after others had succeeded. Repeating the rollback makes the remaining changes.
+    #[error("the rollback stopped after {written} of {total} changes: {source}")]
+    #[non_exhaustive]
+    Interrupted {
+        /// Number of changes that were made.
+        written: usize,
+        /// Number of planned changes.
+        total: usize,
+        /// The error of the next write.
+        source: ChangeError,
+    },
+    /// The key is invalid, a write was rejected, or the node is not running.
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+}
+
+fn describe(version: Option<&str>) -> String {
+    version.map_or_else(|| "earlier version".to_owned(), |id| format!("version {id}"))
+}
+
+impl From<Stopped> for HistoryError {
+    fn from(error: Stopped) -> Self {
+        Self::Change(error.into())
+    }
+}
+
+impl From<InvalidKey> for HistoryError {
+    fn from(error: InvalidKey) -> Self {
+        Self::Change(error.into())
+    }
+}
