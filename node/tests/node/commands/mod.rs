@@ -41,6 +41,8 @@ mod probes;
 mod services;
 /// The DNS server, over UDP and TCP.
 mod dns;
+/// The `history` and `rollback` commands.
+mod history;
 /// The code blocks in `docs/recipes.md`.
 mod recipes;
 /// A fixture that runs a node and shell scripts in a test directory.

@@ -15,7 +15,10 @@ const NAME_WIDTH: usize = 14;
 /// The headings of the command list. A command that is not named here is listed under the last heading.
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Node commands", &["demo", "run", "dashboard"]),
-    ("Data commands", &["get", "set", "del", "incr", "keys", "watch", "backup", "restore"]),
+    (
+        "Data commands",
+        &["get", "set", "del", "incr", "keys", "watch", "history", "rollback", "backup", "restore"],
+    ),
     ("Service discovery commands", &["service", "render", "owners"]),
     ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss"]),
     ("Security commands", &["keygen", "keyring", "token", "revoke"]),

@@ -3,6 +3,7 @@
 
 mod client;
 mod help;
+mod history;
 mod key;
 pub(crate) mod parse;
 mod token;
@@ -10,6 +11,7 @@ mod token;
 pub(crate) use client::{
     BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
 };
+pub(crate) use history::{HistoryArgs, RollbackArgs, Time};
 pub(crate) use key::KeyArgs;
 pub(crate) use token::TokenArgs;
 
@@ -17,7 +19,7 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use help::GroupedHelp;
 use rumormill_api::Role;
 use rumormill_core::{Mode, Strategy};
-use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN};
+use rumormill_node::builder::DEFAULT_LISTEN;
 use rumormill_node::maelstrom::Workload;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -73,6 +75,10 @@ pub(crate) enum Command {
     Maelstrom(MaelstromArgs),
     #[command(flatten)]
     ClientCommand(ClientCommand),
+    /// List the earlier versions of a key, or the recent changes of all keys
+    History(HistoryArgs),
+    /// Restore an earlier version of a key, or an earlier state of a prefix
+    Rollback(RollbackArgs),
     /// Generate a cluster key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key
@@ -270,6 +276,10 @@ pub(crate) struct RunArgs {
     /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
     #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) store_memory_max: Option<u64>,
+    /// Limit on the history of replaced and deleted values; 0 disables it [default: 16777216, and at most a
+    /// sixteenth of the cgroup memory limit]
+    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    pub(crate) history_bytes_max: Option<u64>,
     /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
     #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
     pub(crate) drain_ms: Option<u64>,

@@ -4,6 +4,7 @@ pub(crate) mod client;
 pub(crate) mod connect;
 mod backup;
 pub(crate) mod dashboard;
+pub(crate) mod history;
 pub(crate) mod keygen;
 mod keyring;
 mod owners;

@@ -4,7 +4,9 @@
 use crate::args::parse;
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
-use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, STORE_BYTES_MAX};
+use rumormill_node::builder::{
+    DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, HISTORY_RETENTION, STORE_BYTES_MAX,
+};
 use rumormill_node::consul::DEFAULT_DATACENTER;
 use rumormill_node::suggest::suggest;
 use serde_json::{Value, json};
@@ -19,6 +21,8 @@ pub(crate) const LEAVE_TIMEOUT_MS: u64 = 5_000;
 /// Default time for which a node keeps serving after SIGTERM while it reports itself as not ready. It assumes
 /// that load balancers probe about once per second.
 pub(crate) const DRAIN_MS: u64 = 1_000;
+
+pub(crate) const HISTORY_RETENTION_MS: u64 = HISTORY_RETENTION.as_millis() as u64;
 
 /// A configuration key.
 #[derive(Debug, Clone)]
@@ -94,6 +98,12 @@ pub(crate) fn known() -> Vec<Key> {
         node("log_format", Allowed::OneOf(&["text", "json"]), Some("text".into())),
         node("store_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, Some(STORE_BYTES_MAX.into())),
         node("store_memory_max", Allowed::Number { min: 0, max: u64::MAX }, None),
+        node("history_bytes_max", Allowed::Number { min: 0, max: u64::MAX }, None),
+        node(
+            "history_retention_ms",
+            Allowed::Millis { min: 1, max: MS_MAX },
+            Some(HISTORY_RETENTION_MS.into()),
+        ),
         node("ack_limit", Allowed::OneOf(&["auto", "exempt", "limited"]), Some("auto".into())),
         node("crash_detection", Allowed::OneOf(&["auto", "fast", "timeout"]), Some("auto".into())),
         node("drain_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(DRAIN_MS.into())),

@@ -188,6 +188,7 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
         ("probe_ms", "--probe-ms", tuning.probe_ms),
         ("store_bytes_max", "--store-bytes-max", args.store_bytes_max),
         ("store_memory_max", "--store-memory-max", args.store_memory_max),
+        ("history_bytes_max", "--history-bytes-max", args.history_bytes_max),
         ("drain_ms", "--drain-ms", args.drain_ms),
         ("leave_timeout_ms", "--leave-timeout-ms", args.leave_timeout_ms),
     ];

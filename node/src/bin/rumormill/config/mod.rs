@@ -10,7 +10,7 @@ mod print;
 pub(crate) mod services;
 mod tuning;
 
-pub(crate) use keys::{DRAIN_MS, LEAVE_TIMEOUT_MS, known};
+pub(crate) use keys::{DRAIN_MS, HISTORY_RETENTION_MS, LEAVE_TIMEOUT_MS, known};
 pub(crate) use print::{Origins, as_json, as_yaml};
 
 use crate::args::parse;
@@ -61,6 +61,8 @@ pub(crate) struct Settings {
     pub(crate) log_format: Option<String>,
     pub(crate) store_bytes_max: u64,
     pub(crate) store_memory_max: Option<u64>,
+    pub(crate) history_bytes_max: Option<u64>,
+    pub(crate) history_retention_ms: u64,
     pub(crate) drain_ms: u64,
     pub(crate) leave_timeout_ms: u64,
     pub(crate) tuning: Tuning,
@@ -233,6 +235,8 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         log_format: text("log_format"),
         store_bytes_max: number("store_bytes_max").unwrap_or(STORE_BYTES_MAX),
         store_memory_max: number("store_memory_max"),
+        history_bytes_max: number("history_bytes_max"),
+        history_retention_ms: number("history_retention_ms").unwrap_or(HISTORY_RETENTION_MS),
         drain_ms: number("drain_ms").unwrap_or(DRAIN_MS),
         leave_timeout_ms: number("leave_timeout_ms").unwrap_or(LEAVE_TIMEOUT_MS),
         tuning,

@@ -36,6 +36,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         .listen(&settings.listen)
         .tuning(settings.tuning)
         .store_bytes_max(settings.store_bytes_max)
+        .history_retention(Duration::from_millis(settings.history_retention_ms))
         .log(log.clone());
     builder = settings.pages.apply_to(builder);
     let keys = if settings.insecure { None } else { key_file::find(settings.key_file.as_deref())? };
@@ -61,6 +62,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     }
     if let Some(bytes) = settings.store_memory_max {
         builder = builder.store_memory_max(bytes);
+    }
+    if let Some(bytes) = settings.history_bytes_max {
+        builder = builder.history_bytes_max(bytes);
     }
     if let Some(advertise) = &settings.advertise {
         builder = builder.advertise(advertise);

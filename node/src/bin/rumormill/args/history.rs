@@ -1,0 +1,110 @@
+//! Argument definitions for the `history` and `rollback` commands.
+
+use super::client::Target;
+use clap::{ArgGroup, Args};
+use rumormill_core::store::Key;
+use std::str::FromStr;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "\
+Each node lists the versions that it has seen, so this is not a complete audit log. Requires the cluster key or the \
+admin role.
+
+Examples:
+  rumormill history app/pool
+  rumormill history --prefix app/ --before 5m
+  rumormill history app/password --purge")]
+pub(crate) struct HistoryArgs {
+    /// Key whose versions to list [default: the recent changes of all keys]
+    #[arg(value_name = "KEY", value_parser = Key::new)]
+    pub(crate) name: Option<Key>,
+    /// List the recent changes of the keys with this prefix
+    #[arg(long, conflicts_with = "name")]
+    pub(crate) prefix: Option<String>,
+    /// List the changes before this time: an age such as 10m, or a timestamp such as 2026-01-31T14:00:00Z
+    #[arg(long, value_name = "TIME", conflicts_with = "name")]
+    pub(crate) before: Option<Time>,
+    /// Maximum number of versions
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    pub(crate) limit: u32,
+    /// Permanently remove the key's earlier versions from all nodes, including nodes that return later
+    #[arg(long, requires = "name", conflicts_with_all = ["limit", "prefix", "before"])]
+    pub(crate) purge: bool,
+    /// Purge without asking for confirmation
+    #[arg(long, short, requires = "purge")]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+#[derive(Debug, Clone, Args)]
+#[command(group = ArgGroup::new("subject").required(true), after_help = "\
+A rollback makes new writes, so it can be rolled back too. Requires the cluster key or the admin role.
+
+Examples:
+  rumormill rollback app/pool
+  rumormill rollback app/pool --to 5f0c1e9a7b3d2c48
+  rumormill rollback --prefix app/ --to 10m --dry-run")]
+pub(crate) struct RollbackArgs {
+    /// Key to roll back
+    #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
+    pub(crate) name: Option<Key>,
+    /// Roll back all keys with this prefix: deleted keys return, and keys that were created since are deleted
+    #[arg(long, group = "subject", requires = "to")]
+    pub(crate) prefix: Option<String>,
+    /// For a key, a version from `rumormill history` [default: the previous version]. For a prefix, an age such as
+    /// 10m, or a timestamp such as 2026-01-31T14:00:00Z
+    #[arg(long, value_name = "VERSION|TIME")]
+    pub(crate) to: Option<String>,
+    /// Show the changes without making them
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Roll back a prefix without asking for confirmation
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+/// A point in time. Both variants are in microseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Time {
+    /// An age, measured on the node's clock.
+    Ago(u64),
+    /// A Unix time.
+    At(u64),
+}
+
+impl FromStr for Time {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const UNITS: [(&str, u64); 5] =
+            [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+        let ago = UNITS
+            .iter()
+            .find_map(|(unit, ms)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(ms * 1_000));
+        let at =
+            || u64::try_from(OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp_nanos() / 1_000).ok();
+        ago.map(Self::Ago)
+            .or_else(|| at().map(Self::At))
+            .ok_or("expected an age such as 90s, 10m, 2h or 1d, or a timestamp such as 2026-01-31T14:00:00Z")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_is_an_age_or_a_timestamp_with_an_offset() {
+        assert_eq!("10m".parse(), Ok(Time::Ago(600_000_000)));
+        assert_eq!("250ms".parse(), Ok(Time::Ago(250_000)));
+        assert_eq!("1970-01-01T01:00:02.000003+01:00".parse(), Ok(Time::At(2_000_003)));
+        for invalid in ["10", "m", "-1s", "2026-01-31T14:00:00", "1969-01-01T00:00:00Z", "99999999999999d"] {
+            assert!(invalid.parse::<Time>().is_err(), "{invalid}");
+        }
+    }
+}
