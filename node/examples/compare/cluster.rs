@@ -20,6 +20,8 @@ const VALUE: &str = "0123456789abcdef0123456789abcdef";
 pub(crate) enum System {
     /// Rumormill with default writes.
     Plain,
+    /// Rumormill with default writes and `--history-bytes-max 0`.
+    WithoutHistory,
     /// Rumormill with `?durable=true&acks=1`.
     Acknowledged,
     Etcd,
@@ -36,6 +38,7 @@ impl System {
         };
         Ok(match self {
             Self::Plain => "Rumormill".to_owned(),
+            Self::WithoutHistory => "Rumormill without history".to_owned(),
             Self::Acknowledged => "Rumormill, `durable=true&acks=1`".to_owned(),
             Self::Etcd => format!("etcd {}", version("--version")?),
             Self::Consul => format!("Consul {}", version("version")?),
@@ -75,7 +78,7 @@ impl Cluster {
             (0..3).map(|at| Ports { client: port(at), raft: port(3 + at), serf: port(6 + at) }).collect();
         let (program, nodes) = (program.to_owned(), Default::default());
         let mut cluster = Self { system, program, directory, has_disks, ports, authorization: None, nodes };
-        if matches!(system, System::Plain | System::Acknowledged) {
+        if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged) {
             stdout(cluster.command().arg("keygen"))?;
             let token = stdout(cluster.command().args(["token", "--role", "write"]))?;
             cluster.authorization = Some(format!("Bearer {}", token.trim()));
@@ -100,8 +103,11 @@ impl Cluster {
         let url = |port| format!("http://{HOST}:{port}");
         let mut command = self.command();
         match self.system {
-            System::Plain | System::Acknowledged => {
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
                 command.args(["run", "--name", &name, "--listen", &format!("{HOST}:{}", ports.client)]);
+                if self.system == System::WithoutHistory {
+                    command.args(["--history-bytes-max", "0"]);
+                }
                 if self.has_disks {
                     command.args(["--data-dir", &name]);
                 }
@@ -162,7 +168,7 @@ impl Cluster {
             self.request("PUT", &format!("/api/v1/keys/{key}{query}"), format!(r#"{{"value":"{VALUE}"}}"#))
         };
         match self.system {
-            System::Plain => rumormill(""),
+            System::Plain | System::WithoutHistory => rumormill(""),
             System::Acknowledged => rumormill("?durable=true&acks=1"),
             System::Etcd => {
                 let (key, value) = (BASE64.encode(key.as_bytes()), BASE64.encode(VALUE.as_bytes()));
@@ -176,7 +182,7 @@ impl Cluster {
     pub(crate) fn read(&self, number: u64) -> Request {
         let key = key(number);
         match self.system {
-            System::Plain | System::Acknowledged => {
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
                 self.request("GET", &format!("/api/v1/keys/{key}"), String::new())
             }
             System::Etcd => {
@@ -189,7 +195,9 @@ impl Cluster {
 
     pub(crate) fn status(&self) -> Request {
         match self.system {
-            System::Plain | System::Acknowledged => self.request("GET", "/api/v1/status", String::new()),
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
+                self.request("GET", "/api/v1/status", String::new())
+            }
             System::Etcd => self.request("POST", "/v3/maintenance/status", "{}".to_owned()),
             System::Consul => self.request("GET", "/v1/status/leader", String::new()),
         }
@@ -200,7 +208,7 @@ impl Cluster {
         for (node, ports) in self.ports.iter().enumerate() {
             let status = Connection::open(ports.client).await?.json(self.status()).await?;
             let is_leader = match self.system {
-                System::Plain | System::Acknowledged => true,
+                System::Plain | System::WithoutHistory | System::Acknowledged => true,
                 System::Etcd => status["leader"] == status["header"]["member_id"],
                 System::Consul => status == format!("{HOST}:{}", ports.raft),
             };

@@ -1,8 +1,9 @@
 //! Benchmarks three-node clusters of Rumormill, etcd and Consul with the same load, and prints the results as
 //! Markdown. `cargo xtask bench servers` runs it.
 //!
-//! Usage: `compare RUMORMILL [--quick]`, where `RUMORMILL` is the path of the binary to measure. etcd and Consul
-//! are taken from `PATH`. All clusters listen only on loopback.
+//! Usage: `compare RUMORMILL [--quick | --history]`, where `RUMORMILL` is the path of the binary to measure. etcd
+//! and Consul are taken from `PATH`. All clusters listen only on loopback. `--history` compares Rumormill with and
+//! without its history instead.
 
 mod cluster;
 mod load;
@@ -37,7 +38,8 @@ async fn main() -> Result<()> {
     let (rumormill, is_quick) = match &arguments[..] {
         [program] => (PathBuf::from(program), false),
         [program, flag] if flag == "--quick" => (PathBuf::from(program), true),
-        _ => anyhow::bail!("usage: compare RUMORMILL [--quick]"),
+        [program, flag] if flag == "--history" => return history_cost(Path::new(program)).await,
+        _ => anyhow::bail!("usage: compare RUMORMILL [--quick | --history]"),
     };
     let (rounds, seconds, keys) = if is_quick { (1, 2, 100_000) } else { (3, 5, 1_000_000) };
     let mut systems = vec![(System::Plain, rumormill.clone()), (System::Acknowledged, rumormill.clone())];
@@ -67,7 +69,28 @@ async fn main() -> Result<()> {
         println!("| {label} | {} |", cells.join(" | "));
     }
     missing.iter().for_each(|line| println!("{line}"));
-    large_store(&rumormill, keys).await
+    large_store(System::Plain, &rumormill, keys).await
+}
+
+/// Prints the write throughput and the memory of a large store, with and without the history.
+async fn history_cost(program: &Path) -> Result<()> {
+    let systems = [System::WithoutHistory, System::Plain];
+    let mut rates = [Vec::new(), Vec::new()];
+    for round in 1..=5 {
+        for (system, rates) in systems.into_iter().zip(&mut rates) {
+            let [rate, ..] = measure(system, program, Duration::from_secs(5)).await?;
+            eprintln!("round {round}: {system:?}: {rate:.0} writes per second");
+            rates.push(rate);
+        }
+    }
+    let [without, with] = rates.map(|rates| load::quantile(rates, 0.5));
+    let change = (with / without - 1.0) * 100.0;
+    println!("Writes per second: {without:.0} without history, {with:.0} with history ({change:+.1} %).");
+    for system in systems {
+        print!("\n{}:", system.title(program)?);
+        large_store(system, program, 1_000_000).await?;
+    }
+    Ok(())
 }
 
 fn on_path(name: &str) -> Option<PathBuf> {
@@ -100,8 +123,8 @@ async fn measure(system: System, program: &Path, span: Duration) -> Result<[f64;
 }
 
 /// Fills one Rumormill node, lets a second one join, and prints their memory use and the time of the sync.
-async fn large_store(program: &Path, keys: u64) -> Result<()> {
-    let mut cluster = Cluster::new(System::Plain, program, false)?;
+async fn large_store(system: System, program: &Path, keys: u64) -> Result<()> {
+    let mut cluster = Cluster::new(system, program, false)?;
     cluster.start(0)?;
     cluster.first_write(0).await?;
     Load::run(cluster.port(0), CONNECTIONS, Limit::Requests(keys), |number| cluster.write(number)).await?;
