@@ -52,7 +52,7 @@ struct DeleteNote {
     write: WriteNote,
 }
 
-/// What the sender of a write knows about it.
+/// The token name and the predecessor of a received write.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Note {
     pub(super) token: Option<Arc<str>>,
