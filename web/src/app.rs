@@ -8,7 +8,7 @@ use crate::{
     },
     compare::Compare,
     lab::{Lab, LabInput, model::story},
-    live::{Link, Live, dial::pass},
+    live::{Link, Live, dial::credentials},
     route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
@@ -92,7 +92,7 @@ impl Component for App {
             _dark_listener: page::on_media_change(page::DARK, move |dark| on_dark.emit(dark)),
             _drop_listeners: files::on_drop(move |dragged| on_drag.emit(dragged)),
         };
-        app.navigate(&pass::take(page::hash()));
+        app.navigate(&credentials::take_from_url(page::hash()));
         app
     }
 
@@ -111,7 +111,7 @@ impl Component for App {
                 self.input = Some((self.input.as_ref().map_or(1, |(number, _)| number + 1), input));
                 self.show_lab();
             }
-            Msg::Hash(hash) => self.navigate(&pass::take(hash)),
+            Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
             Msg::Unstored => self.warns_no_storage = false,
             Msg::SystemDark(dark) => self.system_is_dark = dark,
             Msg::NextTheme => {
@@ -235,11 +235,12 @@ impl App {
     }
 
     /// Renders the top bar's tab for a dashboard section. The tab links to the route at which the user last
-    /// left that section.
+    /// left that section. The current section's tab leads nowhere, so it is not a tab stop.
     fn tab(&self, section: Section) -> Html {
         let is_current = self.is_visible(section);
         html! {
             <a class="place" href={self.last(section).to_string()} aria-current={is_current.then_some("page")}
+                tabindex={is_current.then_some("-1")}
                 data-testid={format!("place-{}", section.as_str())}>
                 { section.name() }
             </a>
@@ -270,7 +271,7 @@ impl App {
             },
             Section::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
             Section::Live => html! {
-                <Live {active} {is_dark} {query} {on_query} own_node={self.own_node.clone()} on_what_if={on_cluster}
+                <Live {active} {is_dark} {query} {on_query} own_node={self.own_node.clone()} on_lab_copy={on_cluster}
                     on_file={link.callback(Msg::Play)} />
             },
         };

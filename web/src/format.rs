@@ -1,7 +1,7 @@
 //! Human-readable formatting of numbers, durations and times of day.
 
 use rumormill_core::Instant;
-use std::cell::Cell;
+use std::{cell::Cell, cmp::Ordering};
 
 /// Formats an integer with thousands separators: `1,204`.
 pub fn group(number: impl Into<i128>) -> String {
@@ -121,6 +121,18 @@ pub fn after(us: u64) -> String {
     }
 }
 
+/// Compares names so that numbers in them are ordered by value: `n2` precedes `n10`.
+pub fn natural_order(a: &str, b: &str) -> Ordering {
+    /// Splits a name into runs of digits, each with its length without leading zeros, and other text.
+    fn parts(name: &str) -> impl Iterator<Item = (u8, usize, &[u8])> {
+        name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()).map(|part| {
+            let number = &part[part.iter().take_while(|byte| **byte == b'0').count()..];
+            (if part[0].is_ascii_digit() { b'0' } else { part[0] }, number.len(), number)
+        })
+    }
+    parts(a).cmp(parts(b)).then_with(|| a.cmp(b))
+}
+
 /// Joins names as `a, b and c`.
 pub fn listed(names: &[&str]) -> String {
     match names {
@@ -175,6 +187,15 @@ pub fn when(at_us: u64, now_us: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn numbers_in_names_sort_by_value() {
+        let sorted = ["db", "n-1", "n01", "n1", "n2", "n2a", "n10", "na", "web-9-b", "web-10-a"];
+        let mut names = sorted;
+        names.reverse();
+        names.sort_by(|a, b| natural_order(a, b));
+        assert_eq!(names, sorted);
+    }
 
     #[test]
     fn time_of_day_applies_zone_offset() {

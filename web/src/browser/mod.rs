@@ -3,6 +3,7 @@
 mod background;
 pub mod scope;
 mod listener;
+pub mod http;
 pub mod page;
 pub mod element;
 pub mod time;

@@ -314,6 +314,19 @@ pub(super) fn element<T: JsCast>(id: &str) -> Option<T> {
     window().document()?.get_element_by_id(id)?.dyn_into().ok()
 }
 
+/// Returns `true` if the page has an element with this `id`.
+pub fn has_element(id: &str) -> bool {
+    element::<Element>(id).is_some()
+}
+
+/// Returns `true` if the element with this `id` has the focus.
+pub fn has_focus(id: &str) -> bool {
+    window()
+        .document()
+        .and_then(|document| document.active_element())
+        .is_some_and(|element| element.id() == id)
+}
+
 /// Focuses the element with this `id`, opening any enclosing `details` and selecting any text in it.
 pub fn focus(id: &str) {
     if let Some(element) = element::<HtmlElement>(id) {

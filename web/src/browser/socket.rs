@@ -1,17 +1,9 @@
-//! A WebSocket wrapper that closes on drop and does not reconnect. Also provides an HTTP probe, because
-//! browsers do not report why a WebSocket failed to open.
+//! A WebSocket wrapper that closes on drop and does not reconnect.
 
-use super::{listener::Listener, page::window};
+use super::listener::Listener;
 use js_sys::Uint8Array;
 use wasm_bindgen::{JsCast, JsValue};
-use wasm_bindgen_futures::JsFuture;
-use web_sys::{
-    BinaryType, CloseEvent, MessageEvent, RequestCache, RequestInit, RequestMode, Response, WebSocket,
-};
-
-/// Maximum number of characters kept from the body of an HTTP response. This is enough to identify the kind
-/// of server.
-const ANSWER_CHARS_MAX: usize = 16_384;
+use web_sys::{BinaryType, CloseEvent, MessageEvent, WebSocket};
 
 /// A WebSocket event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,45 +95,6 @@ impl Drop for Socket {
         // `close` cannot fail here, because it is called without a close code or reason.
         let _ = self.socket.close();
     }
-}
-
-/// The result of an HTTP request that is made to find out why a WebSocket failed to open.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Seen {
-    /// No server responded.
-    Nothing,
-    /// A server responded, but the browser's cross-origin (CORS) rules prevent the page from reading the
-    /// response.
-    Hidden,
-    /// A server responded, and the page is allowed to read the response.
-    Answer {
-        /// The HTTP status.
-        status: u16,
-        /// The first characters of the response body.
-        body: String,
-    },
-}
-
-/// Requests an `http://` or `https://` URL to find out whether a server responds there. The browser always
-/// logs failed requests to its console.
-pub async fn look_at(url: &str) -> Seen {
-    if fetch(url, RequestMode::NoCors).await.is_none() {
-        return Seen::Nothing;
-    }
-    let Some(response) = fetch(url, RequestMode::Cors).await else { return Seen::Hidden };
-    let text = match response.text() {
-        Ok(text) => JsFuture::from(text).await.ok().and_then(|text| text.as_string()),
-        Err(_) => None,
-    };
-    let body = text.unwrap_or_default().chars().take(ANSWER_CHARS_MAX).collect();
-    Seen::Answer { status: response.status(), body }
-}
-
-async fn fetch(url: &str, mode: RequestMode) -> Option<Response> {
-    let options = RequestInit::new();
-    options.set_mode(mode);
-    options.set_cache(RequestCache::NoStore);
-    JsFuture::from(window().fetch_with_str_and_init(url, &options)).await.ok()?.dyn_into().ok()
 }
 
 fn words(error: JsValue) -> String {

@@ -75,8 +75,10 @@ pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
 }
 
 /// Renders drawing layers as a square SVG image whose sides are [`SIDE`] pixels long.
-fn sign(layers: &[Layer]) -> Html {
-    let seen = layers.iter().filter(|layer| !layer.shapes.is_empty() && layer.color != Color::Ground);
+pub fn sign(layers: &[Layer]) -> Html {
+    let seen = layers
+        .iter()
+        .filter(|layer| !layer.shapes.is_empty() && (layer.color, layer.ink) != (Color::Ground, Ink::Fill));
     html! {
         <svg width="16" height="16" viewBox="0 0 16 16" aria-hidden="true" class="shape">
             { for seen.map(path) }
@@ -87,6 +89,8 @@ fn sign(layers: &[Layer]) -> Html {
 fn path(layer: &Layer) -> Html {
     let color = match layer.color {
         Color::Fresh => "var(--fresh)",
+        Color::Band => "var(--write)",
+        Color::Ground => "var(--surface)",
         Color::Talk => "var(--talk)",
         Color::Suspect => "var(--suspect)",
         Color::Down => "var(--down)",

@@ -75,8 +75,9 @@ impl ViewKind {
         VIEWS[self as usize].form
     }
 
+    /// Returns `true` if Live's Topology tab offers this view.
     pub fn is_live(&self) -> bool {
-        *self != Self::Writes
+        self.has_positions() || *self == Self::Matrix
     }
 
     pub fn parse(word: &str) -> Option<Self> {

@@ -1,59 +1,42 @@
-//! The root component of Live. It owns the session and the UI state, and re-renders incoming data at most ten
-//! times per second. `model` tracks the cluster's state, `dial` decides when to connect, and each panel
-//! renders its own content.
+//! The root component of Live. It owns the session and the UI state, and limits how often incoming data is
+//! rendered. `actions` implements the user's actions, and `layout` renders the page.
 
-use super::component_actions::{RECENTS_KEY, listen_to_keys};
+use super::actions::{RECENTS_KEY, listen_to_keys};
 use super::dial::address::NodeAddress;
-use super::dial::fallback::Fallback;
-use super::dial::{pass, read, recents};
-use super::layout::welcome;
-use super::member::Tab;
-use super::model::around::Wants;
-use super::model::knowledge::minority;
-use super::model::link::Link;
-use super::model::state::Revisions;
-use super::model::time::Time;
-use super::model::what_if;
-use super::msg::{Beside, Msg};
-use super::panel::connect_bar::{ADDRESS_ID, connect_bar};
-use super::panel::events::first_filter;
-use super::panel::help::help;
-use super::panel::status;
-use super::panel::views::PICTURE_ID;
+use super::dial::connection::Input;
+use super::dial::failover::Failover;
+use super::dial::{credentials, parse_address, recents};
+use super::member::BrowserNode;
+use super::model::lab_copy;
+use super::model::link::{Link, Tab};
+use super::model::queries::Demand;
+use super::msg::{Dismissal, Modal, Msg};
+use super::panel::connect::ADDRESS_ID;
 use super::session::{Session, clock_ms};
-use super::sharing::{RECORDING, Sharing};
-use super::time_bar::Past;
-use crate::format::set_zone;
+use super::sharing::Sharing;
+use crate::browser::page::{self, Tabs};
+use crate::browser::{Listener, time::Interval};
+use crate::draw::views::ViewKind;
 use crate::lab::model::handoff::Handoff;
-use crate::lab::model::view_kind::ViewKind;
-use crate::ui::event_text::Filter;
-use crate::{
-    browser::{
-        Listener, files,
-        page::{self, Tabs},
-        time::{Interval, zone_minutes},
-    },
-    ui::Announcer,
-};
 use rumormill_core::{NodeId, ordered};
 use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
 use yew::prelude::*;
 
-/// Minimum interval between re-renders for incoming data, in milliseconds.
-const REPAINT_EVERY_MS: u32 = 100;
+/// Interval of the timer that drives polling and rendering, in milliseconds.
+const TICK_MS: u32 = 100;
 
-/// Interval at which ages and countdowns are re-rendered if nothing else has changed, in milliseconds.
-pub(super) const AGE_EVERY_MS: u64 = 500;
+/// Minimum interval between renders for incoming data, in milliseconds. The graph animates independently.
+const RENDER_MIN_MS: u64 = 250;
 
-/// Initial time window of the sequence diagram, in microseconds.
-const WINDOW_US: u64 = 16_000_000;
+/// Interval at which ages and countdowns are rendered if nothing else has changed, in milliseconds.
+const RENDER_MAX_MS: u64 = 1_000;
+
+/// Minimum interval between two requests for the same part of the key history, in milliseconds.
+const HISTORY_MIN_MS: u64 = 1_000;
 
 /// Storage key of the preference for showing times in UTC.
 const UTC_KEY: &str = "rumormill.utc";
-
-/// Title of the notice that appears if no recording could be created.
-const UNPLAYED: &str = "Nothing to replay";
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
@@ -64,11 +47,11 @@ pub struct LiveProps {
     /// Called with a new URL query, and whether the change should add a browser history entry.
     pub on_query: Callback<(AttrValue, bool)>,
     /// Called with a copy of the cluster to open in the Lab.
-    pub on_what_if: Callback<Rc<Handoff>>,
+    pub on_lab_copy: Callback<Rc<Handoff>>,
     /// Called with a recording to open in Replay.
     pub on_file: Callback<File>,
     /// Whether Live is the visible section of the dashboard. While hidden, it keeps its state and does
-    /// not repaint.
+    /// not render.
     pub active: bool,
     pub is_dark: bool,
 }
@@ -76,72 +59,46 @@ pub struct LiveProps {
 #[derive(Debug)]
 pub struct Live {
     pub(super) session: Session,
+    /// The current tab and selection.
+    pub(super) link: Link,
+    /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
+    emitted: VecDeque<AttrValue>,
+    pub(super) modal: Option<Modal>,
     /// The state of the share dialog, while it is open.
     pub(super) sharing: Option<Sharing>,
     /// Whether the recording that is being collected will be saved as a file instead of opened in Replay.
-    pub(super) saves_past: bool,
-    /// The canvas of the cluster diagram.
-    pub(super) picture: NodeRef,
-    pub(super) tab: Tab,
-    pub(super) writes_as_tab: bool,
-    /// Whether the other members are polled for their events.
-    pub(super) from_all: bool,
-    pub(super) filter: Filter,
-    pub(super) is_configuring: bool,
-    /// Whether Live is the visible section of the dashboard.
-    pub(super) is_active: bool,
-    /// The playback state of the timeline.
-    pub(super) time: Time,
-    /// The past state that is displayed, or `None` in live mode.
-    pub(super) past: Option<Past>,
-    /// Whether times are shown in UTC instead of local time.
-    pub(super) is_utc: bool,
-    pub(super) is_helping: bool,
-    /// The HTML `id` of the element to focus after the next render.
-    pub(super) focus: Option<&'static str>,
+    pub(super) exports_recording: bool,
+    pub(super) canvas: NodeRef,
+    pub(super) browser_node: BrowserNode,
+    pub(super) writes_through_browser: bool,
     /// Whether Live has already checked if this tab was a member before the page was reloaded.
     pub(super) is_resumed: bool,
-    pub(super) typed: String,
-    pub(super) error: Option<AttrValue>,
+    /// The text of the address field, and its error.
+    pub(super) typed: (String, Option<AttrValue>),
+    /// Whether the address field is shown despite a live connection.
+    pub(super) is_editing_address: bool,
     pub(super) recents: Vec<String>,
-    pub(super) is_remembered: bool,
-    pub(super) selected: Option<NodeId>,
-    pub(super) shown: ViewKind,
-    /// Time window of the sequence diagram, in microseconds.
-    pub(super) window_us: u64,
-    /// The key that the user chose to track. The diagram shows which members have it.
-    pub(super) sought: Option<String>,
-    /// The title and text of the notice for a failed replay or a failed switch to another member.
-    pub(super) unmade: Option<(&'static str, AttrValue)>,
-    /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
-    pub(super) told: VecDeque<AttrValue>,
-    pub(super) beside: Beside,
-    /// Whether the key list uses the full width.
-    pub(super) is_wide: bool,
-    /// Length of the extended timeline in hours, or `None` to show only this tab's history.
-    pub(super) hours: Option<u64>,
-    /// Whether the timeline's step buttons are visible.
-    pub(super) steps: bool,
-    pub(super) fallback: Fallback,
+    /// The title and text of the notice for a failed action.
+    pub(super) error: Option<(&'static str, String)>,
+    pub(super) failover: Failover,
     /// While the failover notice is shown: the node that became unresponsive, and the time of the failover in
     /// microseconds on the new node's clock.
-    pub(super) moved_from: Option<(NodeId, u64)>,
-    /// Whether the user has dismissed the warning that the observed node may be partitioned.
-    pub(super) knows_minority: bool,
-    /// The address that was observed before the user chose another member. Live returns to it if the new
+    pub(super) failed_over: Option<(NodeId, u64)>,
+    pub(super) is_partition_dismissed: bool,
+    /// The address that was connected before the user chose another member. Live returns to it if the new
     /// connection fails.
-    pub(super) back_to: Option<String>,
+    pub(super) previous_address: Option<String>,
     /// Maps each node's advertised address to the address at which the dashboard reached it. The two differ
     /// behind a tunnel.
-    pub(super) reached: ordered::Map<AttrValue, AttrValue>,
-    /// Whether to focus the diagram once the connection succeeds, because the focused address field
-    /// disappears then.
-    is_dialling: bool,
-    /// Whether the side panel must be scrolled into view, because the user selected a member or a panel.
-    is_pointed: bool,
-    /// Whether the address field is shown despite a live connection, so that the user can enter another node.
-    pub(super) is_elsewhere: bool,
-    pub(super) painted: (Revisions, u64),
+    pub(super) reached: ordered::Map<String, String>,
+    /// The HTML `id` of the element to focus once it has been rendered.
+    pub(super) focus: Option<&'static str>,
+    pub(super) is_utc: bool,
+    /// Whether Live is the visible section of the dashboard.
+    pub(super) is_active: bool,
+    /// The connected node's write count as last passed to the tabs, and the time of that in milliseconds.
+    pub(super) store_revision: (u64, u64),
+    rendered_ms: u64,
     pub(super) is_dirty: bool,
     _ticks: Interval,
     _keys: Listener,
@@ -153,339 +110,231 @@ impl Component for Live {
     type Properties = LiveProps;
 
     fn create(ctx: &Context<Self>) -> Self {
-        let on_word = ctx.link().callback(|(turn, word)| Msg::Word(turn, word));
-        let on_tab = ctx.link().callback(|(turn, word)| Msg::Tab(turn, word));
-        let tick = ctx.link().callback(|()| Msg::Tick);
-        let on_pass = ctx.link().callback(|()| Msg::LetIn);
-        let mut place = Self {
-            session: Session::new(on_word),
+        let (tick, on_credentials) =
+            (ctx.link().callback(|()| Msg::Tick), ctx.link().callback(|()| Msg::CredentialsChanged));
+        let mut live = Self {
+            session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
+            link: Link::default(),
+            emitted: VecDeque::new(),
+            modal: None,
             sharing: None,
-            saves_past: false,
-            picture: NodeRef::default(),
-            tab: Tab::new(on_tab),
-            writes_as_tab: false,
-            from_all: false,
-            filter: first_filter(),
-            is_configuring: false,
-            is_active: ctx.props().active,
-            time: Time::Following,
-            past: None,
-            is_utc: page::stored(UTC_KEY).as_deref() == Some("on"),
-            is_helping: false,
-            focus: None,
+            exports_recording: false,
+            canvas: NodeRef::default(),
+            browser_node: BrowserNode::new(ctx.link().callback(|(worker, event)| Msg::Worker(worker, event))),
+            writes_through_browser: false,
             is_resumed: false,
-            typed: String::new(),
-            error: None,
+            typed: Default::default(),
+            is_editing_address: false,
             recents: page::stored(RECENTS_KEY).map_or_else(Vec::new, |text| recents::from_text(&text)),
-            is_remembered: false,
-            selected: None,
-            shown: ViewKind::Ring,
-            window_us: WINDOW_US,
-            sought: None,
-            unmade: None,
-            told: VecDeque::new(),
-            beside: Beside::Keys,
-            is_wide: false,
-            hours: None,
-            steps: false,
-            fallback: Fallback::default(),
-            moved_from: None,
-            knows_minority: false,
-            back_to: None,
+            error: None,
+            failover: Failover::default(),
+            failed_over: None,
+            is_partition_dismissed: false,
+            previous_address: None,
             reached: ordered::Map::new(),
-            is_dialling: false,
-            is_pointed: false,
-            is_elsewhere: false,
-            painted: (Revisions::default(), 0),
+            focus: None,
+            is_utc: page::stored(UTC_KEY).as_deref() == Some("on"),
+            is_active: ctx.props().active,
+            store_revision: (0, 0),
+            rendered_ms: 0,
             is_dirty: false,
-            _ticks: Interval::new(REPAINT_EVERY_MS, move || tick.emit(())),
+            _ticks: Interval::new(TICK_MS, move || tick.emit(())),
             _keys: listen_to_keys(ctx),
-            _tabs: pass::share(move || on_pass.emit(())),
+            _tabs: credentials::share(move || on_credentials.emit(())),
         };
-        place.suggest(ctx.props().own_node.as_deref());
-        place.follow(&Link::parse(&ctx.props().query), ctx);
-        place
+        live.suggest_address(ctx.props().own_node.as_deref());
+        live.follow(Link::parse(&ctx.props().query), ctx);
+        live
     }
 
     fn changed(&mut self, ctx: &Context<Self>, old: &LiveProps) -> bool {
         let props = ctx.props();
         self.is_active = props.active;
         if !props.active {
-            self.told.clear();
+            self.emitted.clear();
         }
         if props.query != old.query && self.is_echo(&props.query) {
             // Ignore a query that Live emitted itself. It may have emitted newer ones since.
         } else if props.query != old.query && !props.query.is_empty() {
-            self.follow(&Link::parse(&props.query), ctx);
+            self.follow(Link::parse(&props.query), ctx);
         } else if props.active && !old.active {
             // When the user returns to Live, keep its state and restore the matching URL.
-            self.tell(ctx, false);
-        }
-        if props.own_node != old.own_node {
-            self.suggest(props.own_node.as_deref());
+            self.update_url(ctx, false);
         }
         true
     }
 
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
-            Msg::Word(turn, word) => {
-                let state_before = status::state_word(self.session.connection().phase());
-                self.session.hear(turn, word);
-                self.is_dirty |= status::state_word(self.session.connection().phase()) != state_before;
-                self.remember();
-                self.resume();
-                return false;
-            }
-            Msg::Tick => return self.on_tick(ctx),
-            Msg::Typed(text) => {
-                self.typed = text;
-                self.error = None;
-            }
-            Msg::Connect => {
-                self.fallback.reset();
-                let typed = self.typed.clone();
-                (self.selected, self.is_dialling) = (None, true);
-                self.connect_to(&typed, ctx);
-            }
-            Msg::ConnectTo(text) => {
-                self.fallback.reset();
-                self.selected = None;
-                let connection = self.session.connection();
-                let before = connection.address().filter(|_| connection.is_live()).map(NodeAddress::label);
-                self.connect_to(&text, ctx);
-                self.back_to = before;
-            }
-            Msg::Disconnect => {
-                self.back_to = None;
-                self.session.end();
-            }
-            Msg::Now => self.session.now(),
-            Msg::LetIn => {
-                let connection = self.session.connection();
-                if let Some(address) = connection.address().filter(|_| !connection.is_live()).cloned() {
-                    self.session.connect(address);
+            Msg::Session(attempt, event) => {
+                let (was_live, was_pending) = (self.session.connection().is_live(), self.has_pending_write());
+                self.session.on_event(attempt, event);
+                if !was_live && self.session.connection().is_live() {
+                    self.remember_address();
                 }
+                self.resume_browser_node();
+                self.is_dirty = true;
+                // Show the outcome of the user's write without delay.
+                return was_pending && !self.has_pending_write();
             }
-            Msg::AcceptCluster => self.session.accept_cluster(),
-            Msg::AcceptMinority => self.knows_minority = true,
-            Msg::AcceptLoss(run) => self.session.model().view.borrow_mut().around.at_risk.dismiss(&run),
-            Msg::Select(node) => {
-                self.beside = if node.is_some() { Beside::Member } else { Beside::Keys };
-                self.is_pointed = node.is_some();
-                self.selected = node;
-                self.tell(ctx, false);
-            }
-            Msg::Show(what) => {
-                self.shown = what;
-                self.show_picture();
-                self.tell(ctx, true);
-            }
-            Msg::Window(us) => self.window_us = us,
-            Msg::Seek(key) => {
-                self.sought = key;
-                self.show_picture();
-                self.tell(ctx, true);
-            }
-            Msg::Beside(what) => (self.beside, self.is_pointed) = (what, true),
-            Msg::Wide => self.is_wide = !self.is_wide,
-            Msg::Hours(hours) => self.hours = hours,
-            Msg::Steps => self.steps = !self.steps,
-            Msg::Here => self.is_elsewhere = false,
-            Msg::Elsewhere => (self.is_elsewhere, self.focus) = (true, Some(ADDRESS_ID)),
-            Msg::Command((ask, ttl_ms)) => self.ask(ask, ttl_ms),
-            Msg::Tab(turn, word) => {
-                if let Some((id, outcome)) = self.tab.hear(turn, word) {
-                    self.session.noted(id, outcome);
+            Msg::Worker(worker, event) => {
+                if let Some((id, reply)) = self.browser_node.on_event(worker, event) {
+                    self.session.model.borrow_mut().requests.on_reply(id, reply, clock_ms());
                 }
-                self.writes_as_tab &= self.tab.is_wanted();
+                self.writes_through_browser &= self.browser_node.is_running();
                 self.is_dirty = true;
                 return false;
             }
+            Msg::Tick => return self.on_tick(ctx),
+            Msg::Open(link) => self.open(link, ctx),
+            Msg::Typed(text) => self.typed = (text, None),
+            Msg::Connect => self.connect_to_typed(ctx),
+            Msg::ConnectTo(address) => self.switch_to(&address, ctx),
+            Msg::EditAddress(is_shown) => {
+                (self.is_editing_address, self.focus) = (is_shown, is_shown.then_some(ADDRESS_ID))
+            }
+            Msg::Disconnect => {
+                self.previous_address = None;
+                self.session.handle(Input::Disconnect);
+            }
+            Msg::Retry => self.session.handle(Input::Retry),
+            Msg::SignIn(credential) => self.sign_in(&credential),
+            Msg::SignOut => {
+                credentials::sign_out();
+                self.on_credentials_changed();
+            }
+            Msg::CredentialsChanged => self.on_credentials_changed(),
+            Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
+            Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
+            Msg::Dismiss(Dismissal::Failover) => self.failed_over = None,
+            Msg::Dismiss(Dismissal::Error) => self.error = None,
+            Msg::Dismiss(Dismissal::LostWrites(writer)) => {
+                self.session.model.borrow_mut().queries.lost_writes.dismiss(&writer)
+            }
+            Msg::Write((command, ttl_ms)) => self.write(command, ttl_ms),
+            Msg::AddSampleData => self.add_sample_data(ctx),
+            Msg::Failed(title, text) => self.error = Some((title, text)),
             Msg::Join => self.join(),
-            Msg::Leave => self.tab.leave(),
-            Msg::WhatIf => {
-                if let Some(handover) = what_if::handover(&self.session.model().view.borrow()) {
-                    ctx.props().on_what_if.emit(Rc::new(handover));
-                }
+            Msg::Leave => self.browser_node.leave(),
+            Msg::WriteThroughBrowser(is_on) => self.writes_through_browser = is_on,
+            Msg::OpenInLab => {
+                let copy = lab_copy::handoff(&self.session.model.borrow());
+                copy.into_iter().for_each(|copy| ctx.props().on_lab_copy.emit(Rc::new(copy)));
             }
-            Msg::Replay => {
-                self.unmade = None;
-                self.saves_past = false;
-                self.ask_past();
-            }
+            Msg::Replay => self.collect_recording(false),
+            Msg::Shortcut(shortcut) => self.on_shortcut(shortcut, ctx),
             Msg::Share(intent) => self.on_share(intent, ctx),
             Msg::Copied(copied) => self.on_copied(copied),
-            Msg::Unmade => self.unmade = None,
-            Msg::Moved => self.moved_from = None,
-            Msg::Message(message) => self.session.look_at(message),
-            Msg::MessageOfPicture(message) => {
-                // The message's details are shown in the events panel.
-                self.beside = Beside::Events;
-                self.session.look_at(message);
+            Msg::Modal(modal) => {
+                self.modal = modal;
+                if modal == Some(Modal::Configure) {
+                    self.session.request_config();
+                }
             }
-            Msg::FromAll(all) => self.from_all = all,
-            Msg::Filter(edit) => self.filter.edit(edit),
-            Msg::Turn(turn) => self.turn(turn),
-            Msg::Key(intent) => return self.on_key(intent, ctx),
-            Msg::Help(open) => self.is_helping = open,
-            Msg::Utc => {
+            Msg::ToggleUtc => {
                 self.is_utc = !self.is_utc;
                 page::store(UTC_KEY, if self.is_utc { "on" } else { "off" });
             }
-            Msg::Keys(on) => page::set_single_keys(on),
-            Msg::Configure(open) => {
-                self.is_configuring = open;
-                if open {
-                    self.session.ask_config();
-                }
-            }
-            Msg::Tune(members, changes) => self.session.tune(members, &changes),
-            Msg::WriteAsTab(as_tab) => self.writes_as_tab = as_tab,
+            Msg::SingleKeys(is_on) => page::set_single_keys(is_on),
+            Msg::Configure(members, changes) => self.session.configure(&members, &changes),
         }
         true
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        let now_ms = clock_ms();
-        set_zone((!self.is_utc).then(zone_minutes));
-        let connection = self.session.connection();
-        let view = self.session.model().view.borrow();
-        let link = ctx.link();
-        let has_data = view.status.is_some();
-        let shown = self.shown_model().view.borrow();
-        let past = self.past.is_some().then(|| (&*shown, self.behind_words()));
-        let is_stale = has_data && !shown.is_current();
-        html! {
-            <div class="live" data-testid="live" data-state={status::state_word(connection.phase())}>
-                { status::source_bar(connection, &view, past, now_ms, self.controls(ctx)) }
-                if !has_data || !connection.is_live() || self.is_elsewhere {
-                    { connect_bar(self, &link.callback(|message: Msg| message)) }
-                }
-                { self.notices(ctx, &view, now_ms) }
-                if has_data {
-                    { self.panels(ctx, &view, is_stale) }
-                    { self.time_bar(ctx, &view) }
-                } else {
-                    { welcome(connection.address().is_some() && connection.trouble().is_none()) }
-                }
-                { self.export_dialog(ctx, &view) }
-                if self.is_helping {
-                    { help(page::single_keys(), link.callback(Msg::Keys), link.callback(|()| Msg::Help(false))) }
-                }
-                <Announcer text={status::announcement(connection, &view, now_ms)} testid="live-announcer" />
-            </div>
-        }
+        self.page(ctx)
     }
 
-    fn rendered(&mut self, _ctx: &Context<Self>, _first: bool) {
-        let revisions = self.session.model().view.borrow().revisions;
-        self.painted = (revisions, clock_ms());
-        self.is_dirty = false;
-        if std::mem::take(&mut self.is_pointed) {
-            page::lift(".live .lab-side");
-        }
-        if let Some(id) = self.focus.take() {
+    fn rendered(&mut self, ctx: &Context<Self>, _first: bool) {
+        (self.rendered_ms, self.is_dirty) = (clock_ms(), false);
+        if let Some(id) = self.focus.take_if(|id| page::has_element(id)) {
             page::focus(id);
+        }
+        if let Some(status) = self.session.model.borrow().status.as_ref().filter(|_| ctx.props().active) {
+            page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));
         }
     }
 }
 
 impl Live {
     fn on_tick(&mut self, ctx: &Context<Self>) -> bool {
-        let is_active = ctx.props().active;
-        let phase_before = self.session.connection().phase().clone();
-        let missed_ms = self.session.tick();
-        self.fallback.on_missed(missed_ms);
-        let past = self.session.take_past();
-        self.is_dirty |= past.is_some();
-        if let Some(past) = past.and_then(|past| self.save_past(past)) {
-            let file = past.and_then(|lines| {
-                files::made(RECORDING, &lines).ok_or_else(|| "the browser makes no file of it".to_owned())
-            });
-            match file {
-                Ok(file) if is_active => ctx.props().on_file.emit(file),
-                // Do not open Replay if the user has left Live in the meantime.
-                Ok(_) => {}
-                Err(why) => {
-                    let words = format!("No recording could be made of what the members remember: {why}.");
-                    self.unmade = Some((UNPLAYED, words.into()));
-                }
-            }
+        let (phase, now_ms) = (std::mem::discriminant(self.session.connection().phase()), clock_ms());
+        let suspended_ms = self.session.tick();
+        self.failover.on_suspended(suspended_ms);
+        if let Some(recording) = self.session.take_recording() {
+            self.on_recording(recording, ctx);
         }
-        self.go_back(ctx);
-        self.go_on(ctx);
-        self.knows_minority = self.knows_minority && minority(&self.session.model().view.borrow()).is_some();
-        if let Time::Behind(_) = self.time {
-            self.is_dirty |= self.set_time(self.time);
+        self.return_after_failed_switch(ctx);
+        self.fail_over(ctx);
+        if !self.is_active {
+            return false;
         }
-        // Set the tracked key on every tick, because switching nodes resets it. Without a chosen key, track
-        // the most recently written one.
-        let latest = self.session.model().view.borrow().latest.clone();
-        self.session.seek(self.sought.as_ref().or(latest.as_ref()).map(String::as_str));
-        if is_active {
-            if self.is_dialling && self.session.connection().is_live() {
-                (self.is_dialling, self.focus, self.is_dirty) = (false, Some(PICTURE_ID), true);
-            }
-            self.session.look_around(Wants {
-                beliefs: self.shown == ViewKind::Matrix,
-                events: self.from_all,
-                talk: self.shown == ViewKind::Sequence,
-                minutes: self.hours.is_some(),
-            });
+        self.session.poll(demand(&self.link));
+        let writes = self.session.model.borrow().writes_at(u64::MAX);
+        if writes != self.store_revision.0 && now_ms >= self.store_revision.1 + HISTORY_MIN_MS {
+            self.store_revision = (writes, now_ms);
         }
-        self.is_dirty |= *self.session.connection().phase() != phase_before;
-        let (revisions, painted_ms) = self.painted;
-        let is_new = self.session.model().view.borrow().revisions != revisions;
-        let is_old = clock_ms().saturating_sub(painted_ms) >= AGE_EVERY_MS;
-        is_active && (is_new || is_old || self.is_dirty)
+        self.is_dirty |= std::mem::discriminant(self.session.connection().phase()) != phase;
+        now_ms >= self.rendered_ms + if self.is_dirty { RENDER_MIN_MS } else { RENDER_MAX_MS }
+    }
+
+    fn has_pending_write(&self) -> bool {
+        self.session.model.borrow().requests.iter().any(|request| request.is_pending())
     }
 
     /// Applies the state in a URL, and connects to its node if that is not the current one.
-    fn follow(&mut self, link: &Link, ctx: &Context<Self>) {
-        (self.shown, self.selected) = (link.shown, link.selected.clone());
-        if self.selected.is_some() {
-            self.beside = Beside::Member;
+    fn follow(&mut self, link: Link, ctx: &Context<Self>) {
+        let is_current =
+            |node: &String| parse_address(node).ok().as_ref() == self.session.connection().address();
+        let node = link
+            .node
+            .clone()
+            .filter(|node| self.session.connection().address().is_none() || !is_current(node));
+        if link.tab != self.link.tab {
+            page::to_top();
         }
-        self.sought.clone_from(&link.key);
-        if let Some(node) = &link.node {
-            let is_present =
-                read(node).is_ok_and(|address| Some(&address) == self.session.connection().address());
-            if !is_present {
-                self.connect_to(node, ctx);
-            }
+        self.link = link;
+        match node {
+            Some(node) => self.connect_to(&node, false, ctx),
+            None => self.update_url(ctx, false),
         }
     }
 
-    /// Returns the current state in the form that is stored in the URL.
-    pub(super) fn link(&self) -> Link {
-        let node = self.session.connection().address().map(NodeAddress::label);
-        let (key, selected) = (self.sought.clone(), self.selected.clone());
-        Link { node, shown: self.shown, key, selected }
+    /// Navigates to a tab or a selection, and adds a browser history entry.
+    pub(super) fn open(&mut self, link: Link, ctx: &Context<Self>) {
+        self.link = link;
+        self.update_url(ctx, true);
     }
 
-    /// Returns `true` if Live emitted this query itself. If so, removes it and all older queries from `told`.
+    /// Returns `true` if Live emitted this query itself. If so, forgets it and all older queries.
     fn is_echo(&mut self, query: &AttrValue) -> bool {
-        let at = self.told.iter().position(|told| told == query);
+        let at = self.emitted.iter().position(|emitted| emitted == query);
         if let Some(at) = at {
-            self.told.drain(..=at);
+            self.emitted.drain(..=at);
         }
         at.is_some()
     }
 
     /// Updates the URL to match the current state. If `is_step` is set, the change adds a browser
     /// history entry.
-    pub(super) fn tell(&mut self, ctx: &Context<Self>, is_step: bool) {
-        let query: AttrValue = self.link().to_string().into();
-        if self.told.back().unwrap_or(&ctx.props().query) != &query {
-            self.told.push_back(query.clone());
+    pub(super) fn update_url(&mut self, ctx: &Context<Self>, is_step: bool) {
+        self.link.node = self.session.connection().address().map(NodeAddress::label);
+        let query: AttrValue = self.link.to_string().into();
+        if self.emitted.back().unwrap_or(&ctx.props().query) != &query {
+            self.emitted.push_back(query.clone());
         }
         ctx.props().on_query.emit((query, is_step));
     }
+}
 
-    /// Requests the full trace of every member that can be queried.
-    pub(super) fn ask_past(&mut self) {
-        let members = self.configurable();
-        self.session.ask_past(&members);
+/// Returns the data that the tab in `link` needs from the members.
+fn demand(link: &Link) -> Demand<'_> {
+    let key = link.key.as_deref();
+    match link.tab {
+        Tab::Overview => Demand { reports: true, propagation: true, key: None },
+        Tab::Topology => Demand { reports: true, propagation: link.view != ViewKind::Matrix, key },
+        Tab::Nodes => Demand { reports: true, ..Demand::default() },
+        Tab::Keys => Demand { reports: false, propagation: key.is_some(), key },
+        Tab::Services | Tab::Events => Demand::default(),
     }
 }

@@ -1,8 +1,14 @@
 //! Sample statuses, members, entries and server messages for Live's tests.
 
 use rumormill_api::exact::{EntryView, ServerMessage};
-use rumormill_api::{MemberView, Protection, ReportView, StatusView, StoreView, Totals};
-use rumormill_core::{Generation, Incarnation, Kind, NodeId, Status, Tuning};
+use rumormill_api::{
+    InstanceView, MemberView, Protection, ReportView, ServiceView, StatusView, StoreView, Totals,
+};
+use rumormill_core::store::{ChangeCause, Fact, FactRecord, Key};
+use rumormill_core::{
+    Event, Generation, Health, Incarnation, Instant, Kind, NodeId, Status, TraceEvent, TraceRecord, Tuning,
+    Writer,
+};
 use std::collections::BTreeMap;
 
 pub(super) fn id(name: &str) -> NodeId {
@@ -90,4 +96,32 @@ pub(super) fn snapshot(at_us: u64, status: StatusView, members: Vec<MemberView>)
 
 pub(super) fn update(at_us: u64, status: StatusView, members: Vec<MemberView>) -> ServerMessage {
     ServerMessage::Update { at_us, status: Box::new(status), members, entries: vec![], gone: vec![] }
+}
+
+/// Returns the writer ID of a node in the generation of [`status`].
+pub(super) fn writer(name: &str) -> Writer {
+    Writer { node: id(name), generation: Generation(7) }
+}
+
+/// Returns a trace record of node `a`.
+pub(super) fn record(at_us: u64, event: Event) -> TraceRecord {
+    TraceRecord { at: Instant::from_micros(at_us), node: Some(id("a")), event: TraceEvent::Node(event) }
+}
+
+/// Returns the fact of a local change to a register.
+pub(super) fn change(at_us: u64, key: &str, cause: ChangeCause, node: &str, sequence: u32) -> FactRecord {
+    let write = (cause != ChangeCause::Expiry).then(|| (writer(node), sequence));
+    let fact = Fact::Changed {
+        key: Key::new(key).expect("a valid key"),
+        kind: Kind::Register,
+        cause,
+        write,
+        from: None,
+    };
+    FactRecord::new(Instant::from_micros(at_us), fact)
+}
+
+pub(super) fn instance(node: &str, name: &str, health: Health) -> InstanceView {
+    let (name, reason, tags) = (name.to_owned(), String::new(), Default::default());
+    ServiceView { node: id(node), name, health, reason, address: None, port: None, tags, ttl_ms: None }.into()
 }

@@ -1,162 +1,222 @@
-//! The layout of Live: the controls, the cluster diagram and the side panel. This module passes each part its
-//! data, and the `Live` component handles the resulting messages.
+//! The layout of Live: the tab bar, the status line, the notices and the current tab.
 
-use super::component::{AGE_EVERY_MS, Live};
-use super::member::MemberRow;
+use super::component::Live;
+use super::dial::token::Claims;
+use super::member::BrowserNodePanel;
+use super::model::link::Tab;
+use super::model::members;
 use super::model::state::View;
-use super::msg::{Beside, Msg};
+use super::model::summary::{Summary, partition_warning};
+use super::msg::{Dismissal, Modal, Msg};
 use super::panel::configure::Configure;
-use super::panel::health::HealthPanel;
-use super::panel::inspector::inspector;
-use super::panel::keys::KeysPanel;
-use super::panel::members::MembersTable;
-use super::panel::spread::SpreadPanel;
-use super::panel::traffic::TrafficPanel;
-use crate::route::{Route, Section};
+use super::panel::connect::{address_form, node_selector, welcome};
+use super::panel::help::help;
+use super::panel::sign_in::SignIn;
+use super::panel::status;
+use super::screen::Screen;
+use super::session::clock_ms;
+use super::tabs::{
+    events::EventsTab, keys::KeysTab, node::NodePage, nodes::NodesTab, overview, services::ServicesTab,
+    topology,
+};
+use crate::browser::{page, time::zone_minutes};
+use crate::format::{set_zone, zone};
 use crate::share::dialog as share;
-use crate::ui::{self, Button, ButtonKind, Empty, IconName, Panel, way};
+use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Tone};
+use rumormill_api::{Protection, Role};
+use std::rc::Rc;
 use yew::prelude::*;
 
+/// The HTML `id` of the element that contains the current tab.
+pub(super) const CONTENT_ID: &str = "live-content-area";
+
 impl Live {
-    /// Returns `true` if a full-width list replaces the diagram.
-    fn is_list(&self) -> bool {
-        matches!((self.beside, self.is_wide), (Beside::Keys, true) | (Beside::Members | Beside::Services, _))
-    }
-
-    /// Restores the diagram if a list has replaced it.
-    pub(super) fn show_picture(&mut self) {
-        if self.is_list() {
-            (self.beside, self.is_wide) = (Beside::Keys, false);
-        }
-    }
-
-    /// Renders the Share and Help buttons of the top bar.
-    pub(super) fn controls(&self, ctx: &Context<Self>) -> Html {
+    pub(super) fn page(&self, ctx: &Context<Self>) -> Html {
+        set_zone((!self.is_utc).then(zone_minutes));
+        let (connection, now_ms) = (self.session.connection(), clock_ms());
+        let view = self.session.model.borrow();
+        let screen = Rc::new(self.screen(ctx, &view, now_ms));
+        let has_data = view.status.is_some();
         html! {
-            <>
-                <Button label="Share" icon={IconName::Share} testid="live-share"
-                    title="A link to this view, a picture, tables, and what the members remember"
-                    onclick={ctx.link().callback(|()| Msg::Share(share::Intent::Open))} />
-                <Button label="Help" icon={IconName::Help} icon_only=true kind={ButtonKind::Quiet} shortcut="?"
-                    testid="live-help-open" onclick={ctx.link().callback(|()| Msg::Help(true))} />
-            </>
-        }
-    }
-
-    /// Renders the diagram and the side panel, once the first snapshot has arrived. Hidden panels stay
-    /// mounted, so that they keep tracking their data.
-    pub(super) fn panels(&self, ctx: &Context<Self>, view: &View, is_stale: bool) -> Html {
-        let link = ctx.link();
-        let model = self.shown_model();
-        let revisions = &view.revisions;
-        let on_ask = link.callback(Msg::Command);
-        let deselect = ui::back("live-deselect", link.callback(|()| Msg::Select(None)));
-        let ages_ms = model.now_ms() / AGE_EVERY_MS * AGE_EVERY_MS;
-        let can_write = if self.writes_as_tab {
-            self.tab.is_member()
-        } else {
-            self.session.connection().is_live() && !view.is_read_only
-        };
-        html! {
-            <>
-                <div class={classes!("lab-body", "live-body", is_stale.then_some("is-stale"), self.is_list().then_some("is-list"))}
-                    data-beside={self.beside.as_str()}>
-                    if !self.is_list() {
-                        { self.members_panel(ctx, model, revisions, ages_ms) }
-                    }
-                    <div class="lab-side">
-                    <KeysPanel model={model.clone()} present={self.session.model().clone()} revision={(revisions.entries, revisions.requests)}
-                        now_ms={ages_ms} {can_write} {on_ask} sought={self.sought.clone()}
-                        on_seek={link.callback(Msg::Seek)} ways={self.ways(ctx, view)} is_wide={self.is_wide} on_wide={link.callback(|()| Msg::Wide)} />
-                    if self.beside == Beside::Members {
-                        <MembersTable model={model.clone()} revision={(revisions.members, revisions.around)} now_ms={ages_ms}
-                            selected={None} on_select={link.callback(Msg::Select)} back={back(ctx)} />
-                    }
-                    <SpreadPanel model={model.clone()} revision={revisions.around} actions={back(ctx)} writes_as_tab={self.writes_as_tab}
-                        active={ctx.props().active && self.beside == Beside::Spread} />
-                    { inspector(model, self.selected.as_ref(), deselect, &link.callback(Msg::ConnectTo), ages_ms) }
-                    { self.events(ctx, view, back(ctx)) }
-                    <HealthPanel model={model.clone()} revision={revisions.around} back={back(ctx)} />
-                    <TrafficPanel model={model.clone()} revision={revisions.node} active={ctx.props().active}
-                        is_dark={ctx.props().is_dark} actions={back(ctx)} />
-                    <Panel title="This tab" testid="live-tab-panel" class="live-own" scrolls=true actions={back(ctx)}>
-                        { self.own_tab(ctx, view) }
-                    </Panel>
+            <div class="live" data-testid="live" data-state={status::state_name(connection)} data-node={view.node().map(ToString::to_string)}>
+                if has_data {
+                    <div class="live-bar">{ tab_bar(&screen) }{ self.session_controls(&screen) }</div>
+                }
+                { status::source_bar(connection, &screen, now_ms, self.controls(&screen)) }
+                if !has_data || !connection.is_live() || self.is_editing_address {
+                    { address_form(self, &screen.on) }
+                }
+                { self.notices(&screen, now_ms) }
+                if has_data {
+                    <div class={classes!("live-content", (!view.is_current()).then_some("is-stale"))} id={CONTENT_ID} tabindex="-1"
+                        data-testid="live-content-area" data-tab={self.link.tab.as_str()}>
+                        { self.tab(&screen) }
+                        // The editor keeps an unsaved value while another tab is shown.
+                        <KeysTab screen={Rc::clone(&screen)} />
                     </div>
-                </div>
-                if self.is_configuring {
-                    <Configure model={self.session.model().clone()} revision={revisions.around} members={self.configurable()}
-                        on_tune={link.callback(|(members, changes)| Msg::Tune(members, changes))}
-                        onclose={link.callback(|()| Msg::Configure(false))} />
+                } else if let Some((challenge, address)) = connection.challenge().zip(connection.address()) {
+                    <SignIn address={address.clone()} challenge={challenge.clone()} on_sign_in={screen.on.reform(Msg::SignIn)} />
+                } else {
+                    { welcome(connection) }
                 }
+                { self.share_dialog(&screen) }
+                { self.modal(&screen) }
+                <Announcer text={status::announcement(connection, &screen)} testid="live-announcer" />
+            </div>
+        }
+    }
+
+    fn screen(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Screen {
+        let rows = members::rows(view, now_ms);
+        let has_key = view.status.as_ref().is_some_and(|status| status.protection == Protection::Key);
+        // A proxy may add the credential, in which case only the badge indicates the role.
+        let role = if !has_key {
+            Role::Admin
+        } else if view.can_join {
+            Role::Write
+        } else {
+            Role::Read
+        };
+        let claims = self.session.credential().filter(|_| has_key).and_then(|token| Claims::of(&token));
+        let claims = claims.unwrap_or(Claims { role, name: String::new(), prefixes: Vec::new() });
+        Screen {
+            model: Rc::clone(&self.session.model),
+            link: self.link.clone(),
+            summary: Summary::new(view, &rows),
+            rows,
+            now_us: if view.is_current() { view.node_clock_us(now_ms) } else { view.updated_us() },
+            can_write: match self.writes_through_browser {
+                true => self.browser_node.is_member(),
+                false => self.session.connection().is_live() && claims.role >= Role::Write,
+            },
+            claims,
+            api: self.session.api(),
+            store_revision: self.store_revision.0,
+            canvas: self.canvas.clone(),
+            is_active: ctx.props().active,
+            is_dark: ctx.props().is_dark,
+            on: ctx.link().callback(|message: Msg| message),
+        }
+    }
+
+    fn tab(&self, screen: &Rc<Screen>) -> Html {
+        let props = || Rc::clone(screen);
+        match self.link.tab {
+            Tab::Overview => overview::overview(screen),
+            Tab::Nodes if self.link.member.is_some() => html! { <NodePage screen={props()} /> },
+            Tab::Nodes => {
+                let panel = BrowserNodePanel {
+                    node: &self.browser_node,
+                    screen,
+                    writes_through_browser: self.writes_through_browser,
+                };
+                html! { <><NodesTab screen={props()} />{ panel.html() }</> }
+            }
+            Tab::Services => html! { <ServicesTab screen={props()} /> },
+            Tab::Keys => Html::default(),
+            Tab::Events => html! { <EventsTab screen={props()} /> },
+            Tab::Topology => topology::topology(screen),
+        }
+    }
+
+    /// Renders the buttons at the end of the status line.
+    fn controls(&self, screen: &Screen) -> Html {
+        let view = screen.view();
+        html! {
+            <>
+                if view.status.is_some() {
+                    <Button label="Replay" icon={IconName::Restart} testid="live-replay" title="Replay the recent events of all nodes"
+                        idle={!view.is_current() || view.queries.recording.is_some()} onclick={screen.send(|| Msg::Replay)} />
+                }
+                <Button label="Share" icon={IconName::Share} testid="live-share" title="Copy a link, or export data"
+                    onclick={screen.send(|| Msg::Share(share::Intent::Open))} />
+                <Button label="Help" icon={IconName::Help} icon_only=true kind={ButtonKind::Quiet} shortcut="?"
+                    testid="live-help-open" onclick={screen.send(|| Msg::Modal(Some(Modal::Help)))} />
             </>
         }
     }
 
-    fn own_tab(&self, ctx: &Context<Self>, view: &View) -> Html {
-        let link = ctx.link();
-        let row = MemberRow {
-            can_join: view.is_current(),
-            node_store: view.status.as_ref().map(|status| status.store.hash.clone()),
-            writes_as_tab: self.writes_as_tab,
-            on_join: link.callback(|()| Msg::Join),
-            on_leave: link.callback(|()| Msg::Leave),
-            on_writes_as_tab: link.callback(Msg::WriteAsTab),
-        };
-        row.html(&self.tab)
+    /// Renders the node selector, the time zone, the session's role and the button that signs out.
+    fn session_controls(&self, screen: &Screen) -> Html {
+        let (view, Claims { role, name, prefixes }) = (screen.view(), &screen.claims);
+        let name = if name.is_empty() { String::new() } else { format!("{name}, ") };
+        let scope = if prefixes.is_empty() { String::new() } else { format!(" on {}", prefixes.join(", ")) };
+        html! {
+            <div class="live-session">
+                { node_selector(self.candidates(&view), view.node().filter(|_| view.is_current()), &screen.on) }
+                <Button label={zone()} kind={ButtonKind::Quiet} testid="live-zone" onclick={screen.send(|| Msg::ToggleUtc)}
+                    title={if self.is_utc { "Show local times" } else { "Show times in UTC" }} />
+                if self.session.credential().is_some() {
+                    <span class="muted" data-testid="live-role">{ format!("{name}role {role}{scope}") }</span>
+                    <Button label="Sign out" kind={ButtonKind::Quiet} testid="live-sign-out" onclick={screen.send(|| Msg::SignOut)} />
+                }
+            </div>
+        }
     }
 
-    /// Renders the links to the other panels and actions.
-    fn ways(&self, ctx: &Context<Self>, view: &View) -> Html {
-        let link = ctx.link();
-        let beside = |what| link.callback(move |_: MouseEvent| Msg::Beside(what));
-        let around = &self.shown_model().view.borrow().around;
-        let open = around.remembered.troubles.iter().filter(|it| it.is_open()).count();
-        html! {
-            <nav class="ways live-ways" aria-label="More">
-                { way(marked("Events", open, "ongoing"), "live-open-events", beside(Beside::Events)) }
-                { way("Members", "live-open-members", beside(Beside::Members)) }
-                { way(marked("Services", around.services_not_up(), "not up"), "live-open-services", beside(Beside::Services)) }
-                { way("How it spread", "live-open-spread", beside(Beside::Spread)) }
-                { way("Traffic", "live-open-traffic", beside(Beside::Traffic)) }
-                if !view.is_read_only {
-                    { way(if self.writes_as_tab { "You write as this tab" } else { "Join from here" }, "live-open-tab", beside(Beside::Tab)) }
-                }
-                { way("Try it in the Lab", "live-what-if", link.callback(|_: MouseEvent| Msg::WhatIf)) }
-                if view.is_current() {
-                    { way("Configure", "live-configure-open", link.callback(|_: MouseEvent| Msg::Configure(true))) }
-                }
-            </nav>
+    /// Renders the notices about connection failures and their consequences.
+    fn notices(&self, screen: &Screen, now_ms: u64) -> Html {
+        let view = screen.view();
+        let notice = |title: String, text: String, testid: &'static str, dismissal: Dismissal| {
+            let onclose: Callback<()> = screen.send(move || Msg::Dismiss(dismissal.clone()));
+            html! { <Notice tone={Tone::Warn} {title} {testid} {onclose}><p>{ text }</p></Notice> }
+        };
+        let cluster = self.session.previous_cluster.as_ref().zip(view.status.as_ref()).map(|(before, status)| {
+            let text = format!("The node at this address now belongs to the cluster {}, and no longer to {before}. Check the address.", status.cluster);
+            notice("Different cluster".into(), text, "live-other-cluster", Dismissal::OtherCluster)
+        });
+        let failover = self.failed_over.as_ref().zip(view.node()).map(|((lost, _), own)| {
+            notice(
+                format!("{lost} is not responding"),
+                format!("The dashboard has switched to {own}."),
+                "live-failover",
+                Dismissal::Failover,
+            )
+        });
+        let partition =
+            partition_warning(&screen.rows).filter(|_| view.is_current() && !self.is_partition_dismissed);
+        let partition =
+            partition.map(|(title, text)| notice(title, text, "live-partition", Dismissal::Partition));
+        let error = self
+            .error
+            .as_ref()
+            .map(|(title, text)| notice((*title).into(), text.clone(), "live-error", Dismissal::Error));
+        let lost = view.queries.lost_writes.warnings(&view, now_ms).into_iter().map(|(writer, text)| {
+            notice("Writes may be lost".into(), text, "live-lost-writes", Dismissal::LostWrites(writer))
+        });
+        let failure =
+            status::failure(self.session.connection(), view.node(), now_ms, screen.send(|| Msg::Retry));
+        html! { <div class="live-notices">{ failure }{ cluster }{ failover }{ partition }{ error }{ for lost }</div> }
+    }
+
+    fn modal(&self, screen: &Rc<Screen>) -> Html {
+        let onclose = screen.send(|| Msg::Modal(None));
+        match self.modal {
+            None => Html::default(),
+            Some(Modal::Help) => help(page::single_keys(), screen.on.reform(Msg::SingleKeys), onclose),
+            Some(Modal::Configure) => {
+                html! { <Configure screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }
+            }
         }
     }
 }
 
-/// Renders a link's label, with the number of items that need attention if there are any.
-fn marked(label: &'static str, count: usize, what: &str) -> Html {
-    html! { <>{ label } if count > 0 { <b class="way-count num" title={format!("{count} {what}")}>{ count }</b> }</> }
-}
-
-/// Renders the button that returns to the key list.
-fn back(ctx: &Context<Live>) -> Html {
-    ui::back("live-back", ctx.link().callback(|()| Msg::Beside(Beside::Keys)))
-}
-
-/// Renders the placeholder that is shown until the first snapshot arrives.
-pub(super) fn welcome(is_trying: bool) -> Html {
-    if is_trying {
-        return html! {
-            <Empty title="Waiting for the node’s first word">
-                <p>{ "As soon as it speaks, its members, keys and traffic stand here." }</p>
-            </Empty>
+/// Renders the links to the tabs, each with the number of items in it that need attention.
+fn tab_bar(screen: &Screen) -> Html {
+    let tab = |tab: Tab| {
+        let (count, what) = match tab {
+            Tab::Nodes => (screen.summary.nodes - screen.summary.nodes_up, "not up"),
+            Tab::Services => (screen.summary.instances.failing(), "failing"),
+            Tab::Events => (screen.view().queries.incidents.open().count(), "open"),
+            _ => (0, ""),
         };
-    }
-    html! {
-        <Empty title="A window on a real cluster">
-            <p>{ "Type the address of any node above. The page then shows the cluster as that node sees it: who is \
-                alive, what each knows, keys and counters, and every message as it happens." }</p>
-            <p>{ "No cluster at hand? The " }<a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>{ " runs one in \
-                this page. " }<code>{ "rumormill demo" }</code>{ " starts five nodes on this machine, and opens their \
-                dashboard." }</p>
-        </Empty>
-    }
+        html! {
+            <a class="live-tab-link" href={screen.link.to(tab).href()} aria-current={(tab == screen.link.tab).then_some("page")}
+                data-testid={format!("live-tab-{}", tab.as_str())}>
+                { tab.title() }
+                if count > 0 { <b class="live-count num" title={format!("{count} {what}")}>{ count }</b> }
+            </a>
+        }
+    };
+    html! { <nav class="live-tabs" aria-label="Cluster">{ for Tab::ALL.map(tab) }</nav> }
 }

@@ -1,28 +1,28 @@
-//! Live, the section of the dashboard that shows a running cluster through one of its nodes (the
-//! observed node).
+//! Live, the section of the dashboard that shows a running cluster through one of its nodes (the connected
+//! node).
 //!
-//! The directories are layered, and each uses only those before it: `dial` (connecting to a node), `model`
-//! (the known state), `picture` (the cluster diagram) and `panel`. `session` combines the first two, and
-//! supplies the diagram and the panels with data. The remaining files connect all these parts.
+//! `dial` decides how to connect, `model` holds the known state, and `session` joins the two. `component` owns
+//! the session and builds a `screen` for each render, from which `layout`, `tabs`, `panel` and `graph` render
+//! the page. `member` runs the tab itself as a member.
 
 pub mod dial;
-pub mod model;
-mod picture;
-pub(crate) mod panel;
-
-mod course;
-mod layout;
+mod graph;
 pub mod member;
-mod msg;
-mod observed;
+pub mod model;
+mod panel;
+pub(crate) mod tabs;
+
+mod actions;
+mod api;
 mod component;
-mod component_actions;
+mod failover;
+mod layout;
+mod msg;
+mod screen;
 mod session;
 mod sharing;
-mod time_bar;
 
 pub use component::{Live, LiveProps};
-pub use dial::pass;
 pub use model::link::Link;
 
 #[cfg(test)]

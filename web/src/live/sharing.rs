@@ -1,32 +1,31 @@
-//! Live's share dialog. It creates a link to the current view, exports files, and requests the members'
-//! traces for a recording.
+//! Live's share dialog. It creates a link to the current tab, exports files, and collects the members' traces
+//! for a recording.
 
 use super::component::Live;
-use super::model::knowledge;
-use super::model::state::View;
+use super::model::link::Tab;
+use super::model::members;
 use super::msg::Msg;
-use super::panel::members::MEMBER_FIELDS;
-use super::session::Model;
-use crate::{
-    browser::{files, page},
-    draw::palette::Palette,
-    route::{Route, Section},
-    share::{
-        csv,
-        dialog::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part},
-    },
-    ui::Dialog,
-};
+use super::screen::Screen;
+use super::session::clock_ms;
+use super::tabs::nodes::MEMBER_FIELDS;
+use crate::browser::{files, page};
+use crate::draw::palette::Palette;
+use crate::share::csv;
+use crate::share::dialog::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
+use crate::ui::Dialog;
 use yew::prelude::*;
 
 /// File name of the recording that is built from the members' traces.
-pub(super) const RECORDING: &str = "rumormill-live.jsonl";
+const RECORDING: &str = "rumormill-live.jsonl";
+
+/// Maximum number of members whose traces are collected. The node runs at most 64 queries for one dashboard.
+const RECORDED_MAX: usize = 24;
 
 /// The state of the open share dialog.
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
     /// The error of the latest export, if it failed.
-    unsaved: Option<AttrValue>,
+    error: Option<AttrValue>,
     copied: Option<Copied>,
 }
 
@@ -37,9 +36,9 @@ impl Live {
             Intent::Close => self.sharing = None,
             Intent::Copy(field) => {
                 let copied = ctx.link().callback(move |done| Msg::Copied(Copied { field, done }));
-                files::copy(&self.share_link(), move |done| copied.emit(done));
+                files::copy(&page::address_with(&self.link.href()), move |done| copied.emit(done));
             }
-            Intent::Save(export) => self.save(export, ctx),
+            Intent::Save(export) => self.export(export, ctx),
         }
     }
 
@@ -52,110 +51,105 @@ impl Live {
         }
     }
 
-    /// Saves a collected recording as a file if the user requested an export. Otherwise returns it unchanged.
-    pub(super) fn save_past(&mut self, past: Result<String, String>) -> Option<Result<String, String>> {
-        if !std::mem::take(&mut self.saves_past) {
-            return Some(past);
-        }
-        let unsaved = match past {
-            Ok(lines) => {
-                let is_saved = files::save(RECORDING, "application/x-ndjson", &lines);
-                (!is_saved).then_some(REFUSED.into())
-            }
-            Err(why) => Some(why.into()),
-        };
-        // The file is saved even if the user has closed the dialog in the meantime.
-        if let Some(sharing) = &mut self.sharing {
-            sharing.unsaved = unsaved;
-        }
-        None
+    /// Requests the members' traces, to save them as a file or to open them in Replay. In a large cluster, the
+    /// connected node and the members with incidents take precedence.
+    pub(super) fn collect_recording(&mut self, is_export: bool) {
+        let mut members = self.queryable();
+        let view = self.session.model.borrow();
+        let rank =
+            |id| (Some(&id) != view.node(), view.queries.incidents.all.iter().all(|it| it.view.node != id));
+        rumormill_core::sort::sort_by(&mut members, |a, b| rank(a.clone()).cmp(&rank(b.clone())));
+        members.truncate(RECORDED_MAX);
+        drop(view);
+        (self.error, self.exports_recording) = (None, is_export);
+        self.session.request_traces(&members);
     }
 
-    fn save(&mut self, export: Export, ctx: &Context<Self>) {
-        let is_saved = match export {
-            Export::Picture => {
-                let ground = Palette::of(ctx.props().is_dark).ground;
-                files::save_picture("rumormill-live.png", &[&self.picture], ground)
+    pub(super) fn on_recording(&mut self, recording: Result<String, String>, ctx: &Context<Self>) {
+        self.is_dirty = true;
+        if self.exports_recording {
+            // The file is saved even if the user has closed the dialog in the meantime.
+            return self
+                .on_exported(recording.map(|lines| files::save(RECORDING, "application/x-ndjson", &lines)));
+        }
+        match recording.and_then(|lines| {
+            files::made(RECORDING, &lines).ok_or_else(|| "the browser cannot create a file".into())
+        }) {
+            Ok(file) if self.is_active => ctx.props().on_file.emit(file),
+            // Do not open Replay if the user has left Live in the meantime.
+            Ok(_) => {}
+            Err(why) => {
+                self.error = Some(("Cannot open Replay", format!("Failed to collect the traces: {why}.")))
             }
+        }
+    }
+
+    fn export(&mut self, export: Export, ctx: &Context<Self>) {
+        let model = self.session.model.clone();
+        let is_saved = match export {
+            Export::Picture => files::save_picture(
+                "rumormill-live.png",
+                &[&self.canvas],
+                Palette::of(ctx.props().is_dark).ground,
+            ),
             Export::Nodes => {
-                files::save("rumormill-live.members.csv", "text/csv", &members(self.shown_model()))
+                let table = csv::table(MEMBER_FIELDS, &members::rows(&model.borrow(), clock_ms()));
+                files::save("rumormill-live.members.csv", "text/csv", &table)
             }
             Export::Curve => {
-                files::save("rumormill-live.traffic.csv", "text/csv", &traffic(self.shown_model()))
+                let rates = &model.borrow().rates;
+                files::save(
+                    "rumormill-live.traffic.csv",
+                    "text/csv",
+                    &csv::traffic(rates.seconds(), rates.newest()),
+                )
             }
-            Export::Trace => {
-                self.ask_past();
-                self.saves_past = true;
-                if let Some(sharing) = &mut self.sharing {
-                    sharing.unsaved = None;
-                }
-                return;
-            }
+            Export::Trace => return self.collect_recording(true),
             // A live cluster has no scenario to export.
             Export::Scenario => false,
         };
+        self.on_exported(Ok(is_saved));
+    }
+
+    fn on_exported(&mut self, is_saved: Result<bool, String>) {
         if let Some(sharing) = &mut self.sharing {
-            sharing.unsaved = (!is_saved).then_some(REFUSED.into());
+            sharing.error = is_saved
+                .map_or_else(|why| Some(why.into()), |is_saved| (!is_saved).then_some(REFUSED.into()));
         }
     }
 
-    fn share_link(&self) -> String {
-        page::address_with(&Route::to(Section::Live, &self.link().to_string()).to_string())
-    }
-
-    pub(super) fn export_dialog(&self, ctx: &Context<Self>, view: &View) -> Html {
+    pub(super) fn share_dialog(&self, screen: &Screen) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let on = ctx.link().callback(Msg::Share);
-        let no_data = view.status.is_none().then_some("No node has spoken yet");
-        let no_picture = (!self.shown.is_drawn()).then_some("This view is text: choose one that is drawn");
-        let (recording, no_recording) = match (view.is_current(), view.around.past.is_some()) {
-            (false, _) => ("Recording", Some("There is no connection to ask through")),
-            (true, true) => ("Asking…", Some("The members are being asked")),
+        let (on, view) = (screen.on.reform(Msg::Share), screen.view());
+        let no_data = view.status.is_none().then_some("Connect to a node first");
+        let has_graph = self.link.tab == Tab::Overview
+            || (self.link.tab == Tab::Topology && self.link.view.has_positions());
+        let no_graph = (!has_graph).then_some("Open a tab with a graph first");
+        let (recording, no_recording) = match (view.is_current(), view.queries.recording.is_some()) {
+            (false, _) => ("Recording", Some("Connect to a node first")),
+            (true, true) => ("Collecting…", Some("The traces are being collected")),
             (true, false) => ("Recording", None),
         };
         let files = [
-            (Export::Picture, "Picture", "save-picture", no_data.or(no_picture)),
-            (Export::Nodes, "Members", "save-members", no_data),
+            (Export::Picture, "Graph", "save-picture", no_data.or(no_graph)),
+            (Export::Nodes, "Nodes", "save-members", no_data),
             (Export::Curve, "Traffic", "save-traffic", no_data),
             (Export::Trace, recording, "save-recording", no_recording),
         ];
-        let link = field(LINK_ID, "Link", &self.share_link().into(), "copy-link", sharing.copied, &on);
+        let link = field(
+            LINK_ID,
+            "Link",
+            &page::address_with(&self.link.href()).into(),
+            "copy-link",
+            sharing.copied,
+            &on,
+        );
         html! {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
-                { part("A link to this view", "Whoever opens it looks through the same node, with the same view and selection, \
-                    if the node can be reached from there and lets them in.", link) }
-                { part("Files", "Picture: what is drawn, as PNG. Members, and the node’s traffic second by second: tables as CSV. \
-                    Recording: what the members remember, a line of JSON each, to be replayed.", offers(&files, sharing.unsaved.as_ref(), &on)) }
+                { part("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
+                { part("Files", "The graph as PNG, the nodes and the connected node’s traffic as CSV, and the nodes’ recent events \
+                    as a recording for Replay.", offers(&files, sharing.error.as_ref(), &on)) }
             </Dialog>
         }
-    }
-}
-
-/// Returns the member table as CSV. It uses the model's time, so that it matches the displayed diagram.
-fn members(model: &Model) -> String {
-    csv::table(MEMBER_FIELDS, &knowledge::rows(&model.view.borrow(), model.now_ms()))
-}
-
-/// Returns the traffic rates up to the model's time as CSV.
-fn traffic(model: &Model) -> String {
-    let view = model.view.borrow();
-    csv::traffic(view.rates.seconds(), view.rates.newest())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::fixtures::{own, reported, snapshot, status};
-    use super::*;
-
-    #[test]
-    fn csv_exports_use_the_displayed_time() {
-        let mut view = View::default();
-        let members_then = vec![own("a"), reported("b", 5, 1_000_000)];
-        view.apply(snapshot(1_000_000, status("a", 5), members_then), 1_000);
-        let shown = Model::of(view, 3_500, 3_500_000);
-        let table = members(&shown);
-        let of_b = table.lines().find(|line| line.starts_with("b,")).expect("b should have a row");
-        assert!(of_b.ends_with(",2500"), "the report's age is relative to the displayed time: {of_b}");
-        assert!(traffic(&shown).starts_with("second,"));
     }
 }

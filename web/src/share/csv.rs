@@ -65,8 +65,8 @@ mod tests {
     use crate::draw::nodes::WriteState;
     use crate::lab::panel::node_table::NODE_FIELDS;
     use crate::lab::wire::protocol::{NodeState, Row};
-    use crate::live::model::knowledge::{Health, Knowledge, MemberRow};
-    use crate::live::panel::members::MEMBER_FIELDS;
+    use crate::live::model::members::{Health, MemberRow, SyncStatus};
+    use crate::live::tabs::nodes::MEMBER_FIELDS;
     use rumormill_core::NodeId;
 
     #[test]
@@ -112,16 +112,22 @@ mod tests {
             incarnation: 3,
             is_linked: true,
             unanswered_ms: None,
-            knowledge: Knowledge::Behind(2),
-            sees: Some((4, 5)),
+            sync: SyncStatus::Behind(2),
+            peers: Some((4, 5)),
             report_age_ms: Some(70),
-            has: None,
+            replica: None,
+            instances: Default::default(),
+            version: "0.2.0".to_owned(),
+            uptime_ms: None,
+            zone: String::new(),
+            tags: String::new(),
+            warning: None,
         };
-        let unknown = MemberRow { address: None, sees: None, report_age_ms: None, ..row.clone() };
+        let unknown = MemberRow { address: None, peers: None, report_age_ms: None, ..row.clone() };
         let table = table(MEMBER_FIELDS, &[row, unknown]);
         let lines: Vec<&str> = table.lines().skip(1).collect();
-        let told = "n1,alive,\"ws://n1/a,\"\"b\"\"\",3,true,,2 writes behind,4,5,70";
-        assert_eq!(lines, [told, "n1,alive,,3,true,,2 writes behind,,,"]);
+        let told = "n1,alive,\"ws://n1/a,\"\"b\"\"\",3,true,,2 writes behind,4,5,70,0.2.0,,,";
+        assert_eq!(lines, [told, "n1,alive,,3,true,,2 writes behind,,,,0.2.0,,,"]);
         let rates = Rates { sent_messages: 1.5, tokens: Some(256.0), ..Rates::default() };
         let table = traffic([Some(rates), None].into_iter(), 100);
         let lines: Vec<&str> = table.lines().skip(1).collect();

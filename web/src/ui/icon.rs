@@ -34,6 +34,7 @@ pub enum IconName {
     Left,
     Right,
     More,
+    Trash,
 }
 
 impl IconName {
@@ -73,6 +74,7 @@ impl IconName {
             }
             Self::Share => "M8 10V2M5 4.6L8 1.8l3 2.8M3 8.5v5h10v-5",
             Self::Save => "M8 2v8M5 7.4l3 2.8 3-2.8M3 11v2.5h10V11",
+            Self::Trash => "M2.5 4h11M6 4V2h4v2M4 4l.6 10h6.8L12 4M6.6 6.8v4.4M9.4 6.8v4.4",
             Self::More => "M3 8v.1M8 8v.1M13 8v.1",
             Self::Open => "M2 13V3h4l1.5 2H14v2M2 13l2-6h11l-2 6z",
         }

@@ -7,7 +7,7 @@ use std::{fmt, net::Ipv4Addr};
 pub const PORT_DEFAULT: u16 = 7700;
 
 /// Endpoint paths that are stripped from a typed URL to obtain the node's base path.
-const KNOWN_ENDS: [&str; 3] = ["/observe", "/gossip", "/api/v1/status"];
+const ENDPOINTS: [&str; 3] = ["/observe", "/gossip", "/api/v1/status"];
 
 /// Maximum length of a typed address, in bytes.
 const TEXT_BYTES_MAX: usize = 512;
@@ -55,28 +55,28 @@ pub enum AddressError {
 impl fmt::Display for AddressError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Empty => f.write_str("Type a node's address, for example 127.0.0.1:7700."),
-            Self::TooLong => f.write_str(
-                "This is too long for an address. Type a host and a port, for example 127.0.0.1:7700.",
-            ),
+            Self::Empty => f.write_str("Enter the address of a node, such as 127.0.0.1:7700."),
+            Self::TooLong => {
+                f.write_str("The address is too long. Enter a host and a port, such as 127.0.0.1:7700.")
+            }
             Self::Scheme(scheme) => write!(
                 f,
-                "A node is reached by http://, https://, ws:// or wss://, not by {scheme}://. Host and port alone will do."
+                "The scheme {scheme}:// is not supported. Use http://, https://, ws:// or wss://, or omit the scheme."
             ),
             Self::NoHost => {
-                f.write_str("The host is missing. Type it before the port, for example 127.0.0.1:7700.")
+                f.write_str("The host is missing. Enter it before the port, as in 127.0.0.1:7700.")
             }
             Self::Host(host) => write!(
                 f,
-                "“{host}” cannot be a host. Type a name or an address with its port, for example 127.0.0.1:7700 or [::1]:7700."
+                "“{host}” is not a valid host. Enter a name or an IP address with a port, such as 127.0.0.1:7700 or [::1]:7700."
             ),
-            Self::Port(port) => write!(f, "“{port}” is not a port. A port is a number from 1 to 65535."),
-            Self::Login => f.write_str(
-                "Leave out the name and password before the @: browsers do not send them to a socket.",
-            ),
+            Self::Port(port) => write!(f, "“{port}” is not a valid port. Enter a number from 1 to 65535."),
+            Self::Login => {
+                f.write_str("Remove the user name and password. Browsers do not send them on a WebSocket.")
+            }
             Self::Mixed(label) => write!(
                 f,
-                "This page came over https, so the browser blocks a plain ws:// connection to {label}. Reach the node by wss://, or open the dashboard that the node itself serves."
+                "The browser blocks unencrypted connections from an HTTPS page to {label} (mixed content). Connect through a TLS proxy with https://, or through a tunnel on 127.0.0.1."
             ),
         }
     }
@@ -86,7 +86,7 @@ impl std::error::Error for AddressError {}
 
 impl NodeAddress {
     /// Parses `host`, `host:port`, or the URL of a node's dashboard, API or WebSocket endpoints. Without a
-    /// scheme, the address uses TLS if the dashboard does, and the port defaults to [`PORT_DEFAULT`].
+    /// scheme, the port defaults to [`PORT_DEFAULT`], and the address uses TLS only if the browser requires it.
     ///
     /// # Errors
     /// Fails if `text` is not a valid address, or if the browser would block the connection from this origin.
@@ -103,8 +103,7 @@ impl NodeAddress {
             None => (None, text),
         };
         let secure = match scheme.as_deref() {
-            None => page == PageOrigin::Secure,
-            Some("http" | "ws") => false,
+            None | Some("http" | "ws") => false,
             Some("https" | "wss") => true,
             Some(other) => return Err(AddressError::Scheme(other.to_owned())),
         };
@@ -115,9 +114,11 @@ impl NodeAddress {
         }
         let (host, port) = host_and_port(authority)?;
         let default = if scheme.is_none() { Some(PORT_DEFAULT) } else { None };
-        let port = port.or(default).filter(|port| *port != scheme_port(secure));
-        let address = Self { secure, host, port, mount: mount(path)? };
-        if page == PageOrigin::Secure && !secure && !address.is_loopback() {
+        let mut address = Self { secure, host, port: port.or(default), mount: mount(path)? };
+        let needs_tls = page == PageOrigin::Secure && !address.is_loopback();
+        address.secure |= needs_tls && scheme.is_none();
+        address.port = address.port.filter(|port| *port != scheme_port(address.secure));
+        if needs_tls && !address.secure {
             return Err(AddressError::Mixed(address.label()));
         }
         Ok(address)
@@ -125,31 +126,42 @@ impl NodeAddress {
 
     /// Returns the URL of the WebSocket endpoint for observers.
     pub fn observe_url(&self) -> String {
-        format!("{}://{}/observe", if self.secure { "wss" } else { "ws" }, self.place())
+        format!("{}://{}/observe", if self.secure { "wss" } else { "ws" }, self.base())
     }
 
     /// Returns the URL of the WebSocket endpoint for members.
     pub fn gossip_url(&self) -> String {
-        format!("{}://{}/gossip", if self.secure { "wss" } else { "ws" }, self.place())
+        format!("{}://{}/gossip", if self.secure { "wss" } else { "ws" }, self.base())
     }
 
-    /// Returns the URL of the node's status route.
-    pub fn status_url(&self) -> String {
-        format!("{}api/v1/status", self.page_url())
+    /// Returns the URL of a route of the node's HTTP API.
+    pub fn api_url(&self, route: &str) -> String {
+        format!("{}api/v1/{route}", self.page_url())
+    }
+
+    /// Returns `true` if the connection uses TLS.
+    pub fn is_secure(&self) -> bool {
+        self.secure
+    }
+
+    /// Returns the value for a node's `--listen` flag, if this address reaches the node without a proxy.
+    pub fn listen_address(&self) -> Option<String> {
+        let is_direct = !self.secure && self.mount.is_empty();
+        self.port.filter(|_| is_direct).map(|port| format!("{}:{port}", self.host))
     }
 
     /// Returns the URL of the dashboard that the node serves.
     pub fn page_url(&self) -> String {
-        format!("{}://{}/", if self.secure { "https" } else { "http" }, self.place())
+        format!("{}://{}/", if self.secure { "https" } else { "http" }, self.base())
     }
 
     /// Returns a short form of the address for display, which [`NodeAddress::parse`] accepts. The scheme is
     /// omitted for a plain connection with an explicit port.
     pub fn label(&self) -> String {
         match (self.secure, self.port) {
-            (false, Some(_)) => self.place(),
-            (false, None) => format!("http://{}", self.place()),
-            (true, _) => format!("https://{}", self.place()),
+            (false, Some(_)) => self.base(),
+            (false, None) => format!("http://{}", self.base()),
+            (true, _) => format!("https://{}", self.base()),
         }
     }
 
@@ -161,7 +173,7 @@ impl NodeAddress {
         is_number || host == "localhost" || host.ends_with(".localhost") || host == "[::1]"
     }
 
-    fn place(&self) -> String {
+    fn base(&self) -> String {
         match self.port {
             Some(port) => format!("{}:{port}{}", self.host, self.mount),
             None => format!("{}{}", self.host, self.mount),
@@ -232,7 +244,7 @@ fn mount(path: &str) -> Result<String, AddressError> {
     }
     let path = path.trim_end_matches('/');
     let path = path.strip_suffix("/index.html").unwrap_or(path);
-    let known = KNOWN_ENDS.iter().find_map(|end| path.strip_suffix(end));
+    let known = ENDPOINTS.iter().find_map(|end| path.strip_suffix(end));
     Ok(known.unwrap_or(path).trim_end_matches('/').to_owned())
 }
 
@@ -268,6 +280,7 @@ mod tests {
             ("https://example.org:443/proxy/a/", Plain, "wss://example.org/proxy/a/observe"),
             ("https://example.org/proxy/a/gossip", Secure, "wss://example.org/proxy/a/observe"),
             ("example.org", Secure, "wss://example.org:7700/observe"),
+            ("127.0.0.1:7700", Secure, "ws://127.0.0.1:7700/observe"),
             ("ws://127.0.0.1:7700", Secure, "ws://127.0.0.1:7700/observe"),
             ("http://localhost:7700", Secure, "ws://localhost:7700/observe"),
             ("bücher.example:7700", Plain, "ws://bücher.example:7700/observe"),
@@ -322,13 +335,15 @@ mod tests {
             let label = address.label();
             assert_eq!(NodeAddress::parse(&label, PageOrigin::Plain), Ok(address), "{typed} gave {label}");
         }
+        let plain = NodeAddress::parse("ws://127.0.0.1:7700", PageOrigin::Secure).expect("a valid address");
+        assert_eq!(NodeAddress::parse(&plain.label(), PageOrigin::Secure), Ok(plain));
     }
 
     #[test]
     fn status_url_page_url_and_label_are_derived_from_the_address() {
         let address =
             NodeAddress::parse("ws://127.0.0.1:7703/gossip", PageOrigin::Plain).expect("a valid address");
-        assert_eq!(address.status_url(), "http://127.0.0.1:7703/api/v1/status");
+        assert_eq!(address.api_url("status"), "http://127.0.0.1:7703/api/v1/status");
         assert_eq!(address.page_url(), "http://127.0.0.1:7703/");
         assert_eq!(address.label(), "127.0.0.1:7703");
     }

@@ -3,7 +3,7 @@
 
 use super::{
     clock::Clock,
-    machine::{Happened, Machine, Todo},
+    machine::{Action, Machine, MachineInput},
 };
 use crate::browser::{
     scope,
@@ -47,26 +47,26 @@ pub fn run() {
         timer: None,
     };
     let driver = Rc::new(RefCell::new(driver));
-    scope::hear(move |bytes| happened(&driver, Happened::Told(bytes)));
+    scope::hear(move |bytes| handle_input(&driver, MachineInput::Message(bytes)));
 }
 
-fn happened(shared: &Shared, what: Happened) {
+fn handle_input(shared: &Shared, input: MachineInput) {
     let driver = &mut *shared.borrow_mut();
     let now = driver.clock.at(date_ms());
-    if let Happened::Closed { link, .. } = &what {
+    if let MachineInput::Closed { link, .. } = &input {
         driver.sockets.remove(link);
     }
-    driver.machine.handle(what, now);
+    driver.machine.handle(input, now);
     loop {
-        while let Some(todo) = driver.machine.poll() {
-            driver.perform(shared, todo);
+        while let Some(action) = driver.machine.poll() {
+            driver.perform(shared, action);
         }
         let written = driver.written();
         if written.is_empty() {
             break;
         }
         for link in written {
-            driver.machine.handle(Happened::Sent(link), now);
+            driver.machine.handle(MachineInput::Sent(link), now);
         }
     }
     let sleep_ms =
@@ -74,23 +74,23 @@ fn happened(shared: &Shared, what: Happened) {
     let look_ms = (!driver.unsent.is_empty()).then_some(LOOK_AGAIN_MS.into());
     driver.timer = sleep_ms.into_iter().chain(look_ms).min().map(|ms| {
         let shared = Rc::clone(shared);
-        Timeout::new(ms as u32, move || happened(&shared, Happened::Timeout))
+        Timeout::new(ms as u32, move || handle_input(&shared, MachineInput::Timeout))
     });
 }
 
 impl Driver {
-    fn perform(&mut self, shared: &Shared, todo: Todo) {
-        match todo {
-            Todo::Tell(bytes) => scope::post(&bytes),
-            Todo::Dial(link, url, shown) => self.dial(shared, link, &url, &shown),
-            Todo::Send(link, frame) => {
+    fn perform(&mut self, shared: &Shared, action: Action) {
+        match action {
+            Action::Report(bytes) => scope::post(&bytes),
+            Action::Dial(link, url, shown) => self.dial(shared, link, &url, &shown),
+            Action::Send(link, frame) => {
                 if let Some(socket) = self.sockets.get(&link)
                     && socket.send_bytes(&frame)
                 {
                     self.unsent.push(link);
                 }
             }
-            Todo::Close(link, refusal) => {
+            Action::Close(link, refusal) => {
                 if let Some(socket) = self.sockets.remove(&link) {
                     socket.close(refusal.code.number(), &refusal.reason);
                 }
@@ -100,22 +100,22 @@ impl Driver {
 
     fn dial(&mut self, shared: &Shared, link: LinkId, url: &str, shown: &[String]) {
         let then = Rc::clone(shared);
-        let heard = move |event| {
-            let what = match event {
-                SocketEvent::Opened => Happened::Opened(link),
-                SocketEvent::Binary(frame) => Happened::Frame(link, frame),
-                SocketEvent::Text(_) => Happened::Strange(link),
-                SocketEvent::Closed { code, reason } => Happened::Closed { link, code, reason },
+        let on_event = move |event| {
+            let input = match event {
+                SocketEvent::Opened => MachineInput::Opened(link),
+                SocketEvent::Binary(frame) => MachineInput::Frame(link, frame),
+                SocketEvent::Text(_) => MachineInput::TextFrame(link),
+                SocketEvent::Closed { code, reason } => MachineInput::Closed { link, code, reason },
             };
-            happened(&then, what);
+            handle_input(&then, input);
         };
-        match Socket::open(url, Codec::Postcard.subprotocol(), shown, heard) {
+        match Socket::open(url, Codec::Postcard.subprotocol(), shown, on_event) {
             Ok(socket) => {
                 self.sockets.insert(link, socket);
             }
             Err(reason) => {
                 let now = self.clock.at(date_ms());
-                self.machine.handle(Happened::Closed { link, code: 3_000, reason }, now);
+                self.machine.handle(MachineInput::Closed { link, code: 3_000, reason }, now);
             }
         }
     }

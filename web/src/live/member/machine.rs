@@ -1,7 +1,7 @@
 //! This tab's member: the same engine as in native nodes, controlled by commands from the page. It is a
 //! sans-I/O state machine that uses no browser APIs, so it can be tested natively.
 
-use super::protocol::{Change, End, Heard, Join, Order, Reads, Report, Standing};
+use super::protocol::{Change, End, Instruction, Join, LastChange, MemberStatus, Report, WriteResult};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
@@ -20,13 +20,13 @@ const READS_MAX: usize = 4_096;
 
 /// An input to the member, from the page, a socket or the timer.
 #[derive(Debug)]
-pub enum Happened {
-    /// The page sent an encoded [`Order`].
-    Told(Vec<u8>),
+pub enum MachineInput {
+    /// The page sent an encoded [`Instruction`].
+    Message(Vec<u8>),
     Opened(LinkId),
     Frame(LinkId, Vec<u8>),
     /// A socket received a text frame, which the binary protocol does not allow.
-    Strange(LinkId),
+    TextFrame(LinkId),
     /// A frame has been sent, and the link can accept another.
     Sent(LinkId),
     /// A socket closed, or failed to open.
@@ -41,7 +41,7 @@ pub enum Happened {
 }
 
 #[derive(Debug, PartialEq)]
-pub enum Todo {
+pub enum Action {
     /// Open a socket to a URL, presenting the given credentials.
     Dial(LinkId, String, Vec<String>),
     /// Send a binary frame.
@@ -49,7 +49,7 @@ pub enum Todo {
     /// Close a socket with the given close code and reason.
     Close(LinkId, Refusal),
     /// Post an encoded [`Report`] to the page.
-    Tell(Vec<u8>),
+    Report(Vec<u8>),
 }
 
 /// The member's engine, and the queue of actions for its driver.
@@ -57,10 +57,10 @@ pub enum Todo {
 pub struct Machine {
     engine: Option<Engine<Store>>,
     badge: String,
-    passes: Vec<(String, String)>,
-    todo: VecDeque<Todo>,
-    trouble: Option<String>,
-    heard: Option<(Key, Option<NodeId>)>,
+    tokens: Vec<(String, String)>,
+    actions: VecDeque<Action>,
+    error: Option<String>,
+    last_change: Option<(Key, Option<NodeId>)>,
     end: Option<End>,
     /// Whether the engine has produced any output since the last status report.
     is_stirred: bool,
@@ -69,36 +69,40 @@ pub struct Machine {
 
 impl Machine {
     /// Processes an input. Every input is accepted in every state.
-    pub fn handle(&mut self, happened: Happened, now: Instant) {
-        let is_order = matches!(happened, Happened::Told(_));
-        match happened {
-            Happened::Told(bytes) => match postcard::from_bytes::<Order>(&bytes) {
-                Ok(order) => self.obey(order, now),
-                Err(error) => self.tell(&Report::Impossible(format!("the order cannot be read: {error}"))),
+    pub fn handle(&mut self, input: MachineInput, now: Instant) {
+        let is_instruction = matches!(input, MachineInput::Message(_));
+        match input {
+            MachineInput::Message(bytes) => match postcard::from_bytes::<Instruction>(&bytes) {
+                Ok(instruction) => self.execute(instruction, now),
+                Err(error) => {
+                    self.send_report(&Report::Failed(format!("failed to decode the instruction: {error}")))
+                }
             },
-            Happened::Opened(link) => self.input(Input::LinkUp { link, codec: Codec::Postcard }, now),
-            Happened::Frame(link, frame) => self.input(Input::Received { link, frame: frame.into() }, now),
-            Happened::Strange(link) => {
+            MachineInput::Opened(link) => self.input(Input::LinkUp { link, codec: Codec::Postcard }, now),
+            MachineInput::Frame(link, frame) => {
+                self.input(Input::Received { link, frame: frame.into() }, now)
+            }
+            MachineInput::TextFrame(link) => {
                 let refusal = Refusal::new(CloseCode::Malformed, "a text frame, but rumormill.v1 is binary");
                 self.input(Input::Invalid { link, refusal }, now);
             }
-            Happened::Sent(link) => self.input(Input::Sent { link }, now),
-            Happened::Closed { link, code, reason } => self.input(closed(link, code, reason), now),
-            Happened::Timeout => self.input(Input::Timeout, now),
+            MachineInput::Sent(link) => self.input(Input::Sent { link }, now),
+            MachineInput::Closed { link, code, reason } => self.input(closed(link, code, reason), now),
+            MachineInput::Timeout => self.input(Input::Timeout, now),
         }
         self.drain();
         let is_due = self.is_stirred && now.since(self.reported).as_micros() >= REPORT_EVERY_US;
-        if is_order || is_due || self.end.is_some() && self.is_stirred {
+        if is_instruction || is_due || self.end.is_some() && self.is_stirred {
             self.report(now);
         }
     }
 
     /// Returns the oldest pending action, if any.
-    pub fn poll(&mut self) -> Option<Todo> {
-        self.todo.pop_front()
+    pub fn poll(&mut self) -> Option<Action> {
+        self.actions.pop_front()
     }
 
-    /// Returns the time at which the driver must pass in [`Happened::Timeout`], or `None` if no timer
+    /// Returns the time at which the driver must pass in [`MachineInput::Timeout`], or `None` if no timer
     /// is needed.
     pub fn deadline(&self) -> Option<Instant> {
         let report = self.is_stirred.then(|| self.reported + micros(REPORT_EVERY_US));
@@ -106,22 +110,22 @@ impl Machine {
         engine.into_iter().chain(report).min()
     }
 
-    fn obey(&mut self, order: Order, now: Instant) {
-        match order {
-            Order::Join(mut join) if self.engine.is_none() => {
-                (self.badge, self.passes) = (join.badge.clone(), mem::take(&mut join.passes));
+    fn execute(&mut self, instruction: Instruction, now: Instant) {
+        match instruction {
+            Instruction::Join(mut join) if self.engine.is_none() => {
+                (self.badge, self.tokens) = (join.badge.clone(), mem::take(&mut join.tokens));
                 match begin(*join, now) {
                     Ok(engine) => self.engine = Some(engine),
-                    Err(why) => self.tell(&Report::Impossible(why)),
+                    Err(why) => self.send_report(&Report::Failed(why)),
                 }
             }
-            Order::Join(_) => {}
-            Order::Write { id, key, change } => {
+            Instruction::Join(_) => {}
+            Instruction::Write { id, key, change } => {
                 let outcome = self.write(&key, change, now);
                 self.drain();
-                self.tell(&Report::Wrote { id, outcome });
+                self.send_report(&Report::Wrote { id, outcome });
             }
-            Order::Leave => {
+            Instruction::Leave => {
                 if let Some(engine) = &mut self.engine {
                     // An error means that the member is already leaving, so there is nothing more to do.
                     let _ = engine.leave(now);
@@ -130,11 +134,11 @@ impl Machine {
         }
     }
 
-    fn write(&mut self, key: &str, change: Change, now: Instant) -> Result<Reads, String> {
+    fn write(&mut self, key: &str, change: Change, now: Instant) -> Result<WriteResult, String> {
         let engine = self.engine.as_mut().filter(|engine| {
             !engine.is_stopped() && engine.members().status(engine.id()).is_none_or(Status::is_active)
         });
-        let engine = engine.ok_or("this tab is no member, so a write would reach nobody")?;
+        let engine = engine.ok_or("this tab is not a member of the cluster")?;
         let key = Key::new(key).map_err(|error| error.to_string())?;
         let value = |text: String| {
             // The page has already validated the JSON. `Value::raw` applies the same size limit as a node.
@@ -150,11 +154,11 @@ impl Machine {
             Change::Increment(by) => (Kind::Counter, engine.increment(&key, by, None, now).map(|_| true)),
             Change::Add(text) => (Kind::Set, engine.add(&key, &value(text)?, None, now)),
             Change::Remove(text) => (Kind::Set, engine.remove(&key, &value(text)?, now)),
-            Change::Delete => return Ok(Reads { changed: engine.delete(&key, now), now: None }),
+            Change::Delete => return Ok(WriteResult { changed: engine.delete(&key, now), now: None }),
         };
         let changed = changed.map_err(|error| error.to_string())?;
         let reading = engine.state().get(&key).find(|reading| reading.kind() == kind);
-        Ok(Reads { changed, now: reading.map(|reading| (kind, text(&reading))) })
+        Ok(WriteResult { changed, now: reading.map(|reading| (kind, text(&reading))) })
     }
 
     fn input(&mut self, input: Input, now: Instant) {
@@ -172,15 +176,15 @@ impl Machine {
                 // WebSocket URL.
                 Output::Dial { link, address } => {
                     let url = address.as_str().split('#').next().unwrap_or_default().to_owned();
-                    let pass = self.passes.iter().find(|(at, _)| *at == url).map(|(_, pass)| pass.clone());
+                    let pass = self.tokens.iter().find(|(at, _)| *at == url).map(|(_, pass)| pass.clone());
                     let shown = [self.badge.clone()].into_iter().chain(pass).collect();
-                    self.todo.push_back(Todo::Dial(link, url, shown));
+                    self.actions.push_back(Action::Dial(link, url, shown));
                 }
-                Output::Send { link, frame } => self.todo.push_back(Todo::Send(link, frame.to_vec())),
-                Output::Close { link, refusal } => self.todo.push_back(Todo::Close(link, refusal)),
-                Output::Event(Event::LinkUp { .. }) => self.trouble = None,
+                Output::Send { link, frame } => self.actions.push_back(Action::Send(link, frame.to_vec())),
+                Output::Close { link, refusal } => self.actions.push_back(Action::Close(link, refusal)),
+                Output::Event(Event::LinkUp { .. }) => self.error = None,
                 Output::Event(Event::LinkDown { code, reason, .. }) => {
-                    self.trouble = Some(reason.into_owned());
+                    self.error = Some(reason.into_owned());
                     if code == Some(CloseCode::NameTaken) {
                         self.end = Some(End::NameTaken);
                     }
@@ -189,7 +193,7 @@ impl Machine {
                 Output::Event(Event::Stopped) => {
                     self.end.get_or_insert(End::Left);
                 }
-                Output::Event(Event::Changed { key, from, .. }) => self.heard = Some((key, from)),
+                Output::Event(Event::Changed { key, from, .. }) => self.last_change = Some((key, from)),
                 Output::Event(_) => {}
             }
         }
@@ -201,12 +205,12 @@ impl Machine {
         let (stats, own) = (engine.stats(), engine.members().member(engine.id()));
         let (sent, received) = (stats.sent_total(), stats.received_total());
         let linked: Vec<_> = engine.linked_peers().into_iter().collect();
-        let standing = Standing {
+        let status = MemberStatus {
             name: engine.id().clone(),
             status: own.map_or(Status::Left, |own| own.status),
             incarnation: own.map_or(engine.config().generation.first_incarnation(), |own| own.incarnation),
             host: own.and_then(|own| own.relay.clone()).filter(|host| linked.contains(host)),
-            trouble: self.trouble.clone().filter(|_| linked.is_empty()),
+            error: self.error.clone().filter(|_| linked.is_empty()),
             linked,
             active: engine.members().active_count(),
             known: engine.members().len() as u32,
@@ -215,18 +219,18 @@ impl Machine {
             sent: (sent.messages, sent.bytes),
             received: (received.messages, received.bytes),
             refutations: stats.refutations,
-            heard: self.heard.clone().map(|(key, from)| {
+            last_change: self.last_change.clone().map(|(key, from)| {
                 let value = engine.state().get(&key).next().map(|reading| text(&reading));
-                Heard { key: key.as_str().to_owned(), value, from }
+                LastChange { key: key.as_str().to_owned(), value, from }
             }),
             end: self.end.clone(),
         };
-        self.tell(&Report::Standing(Box::new(standing)));
+        self.send_report(&Report::Status(Box::new(status)));
     }
 
-    fn tell(&mut self, report: &Report) {
+    fn send_report(&mut self, report: &Report) {
         let bytes = postcard::to_allocvec(report).expect("serialising a report should not fail");
-        self.todo.push_back(Todo::Tell(bytes));
+        self.actions.push_back(Action::Report(bytes));
     }
 }
 
@@ -234,7 +238,7 @@ impl Machine {
 /// reaches. It persists no data, so every start is a new writer.
 fn begin(join: Join, now: Instant) -> Result<Engine<Store>, String> {
     let life = now.as_micros() / 1_000;
-    let name = join.name().ok_or("the node has given it no name, because that takes the role 'write'")?;
+    let name = join.name().ok_or("joining requires an unscoped token with the role write")?;
     let mut config = EngineConfig::new(&join.cluster, name.clone());
     config.generation = Generation(life);
     config.tuning = join.tuning;
@@ -242,7 +246,7 @@ fn begin(join: Join, now: Instant) -> Result<Engine<Store>, String> {
         config.join.push(Address::new(url).map_err(|error| format!("the address {url} {error}"))?);
     }
     if config.join.is_empty() {
-        return Err("no node's address is known to join through".to_owned());
+        return Err("no node address is known".to_owned());
     }
     let seed = life ^ u64::from(crc(name.as_str()));
     Engine::new(config, Store::new(name, Generation(life)), seed, now).map_err(|error| error.to_string())

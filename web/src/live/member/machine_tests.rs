@@ -25,25 +25,25 @@ impl Pair {
         Self { node, tab: Machine::default(), now, links: BTreeMap::new(), is_cut: false, reports: vec![] }
     }
 
-    fn order(&mut self, order: Order) {
-        let bytes = postcard::to_allocvec(&order).unwrap();
-        self.tab.handle(Happened::Told(bytes), self.now);
+    fn send(&mut self, instruction: Instruction) {
+        let bytes = postcard::to_allocvec(&instruction).unwrap();
+        self.tab.handle(MachineInput::Message(bytes), self.now);
         self.settle();
     }
 
     fn join(&mut self, cluster: &str, name: &str) {
         let at = vec!["ws://n1/gossip#10.0.0.1".to_owned()];
         let (cluster, badge) = (cluster.to_owned(), format!("{name}.proof"));
-        let join = Join { cluster, badge, at, tuning: Tuning::default(), passes: Vec::new() };
-        self.order(Order::Join(Box::new(join)));
+        let join = Join { cluster, badge, at, tuning: Tuning::default(), tokens: Vec::new() };
+        self.send(Instruction::Join(Box::new(join)));
     }
 
     fn settle(&mut self) {
         loop {
             let mut is_quiet = true;
-            while let Some(todo) = self.tab.poll() {
+            while let Some(action) = self.tab.poll() {
                 is_quiet = false;
-                self.do_for_tab(todo);
+                self.do_for_tab(action);
             }
             while let Some(output) = self.node.poll() {
                 is_quiet = false;
@@ -55,27 +55,27 @@ impl Pair {
         }
     }
 
-    fn do_for_tab(&mut self, todo: Todo) {
-        match todo {
-            Todo::Tell(bytes) => self.reports.push(postcard::from_bytes(&bytes).unwrap()),
-            Todo::Dial(link, url, _) if self.is_cut || url != "ws://n1/gossip" => {
+    fn do_for_tab(&mut self, action: Action) {
+        match action {
+            Action::Report(bytes) => self.reports.push(postcard::from_bytes(&bytes).unwrap()),
+            Action::Dial(link, url, _) if self.is_cut || url != "ws://n1/gossip" => {
                 let reason = String::new();
-                self.tab.handle(Happened::Closed { link, code: 1006, reason }, self.now);
+                self.tab.handle(MachineInput::Closed { link, code: 1006, reason }, self.now);
             }
-            Todo::Dial(link, _, shown) => {
+            Action::Dial(link, _, shown) => {
                 assert_eq!(shown, ["tab-1.proof"]);
                 let other = LinkId::Accepted(self.links.len() as u64 + 1);
                 self.links.insert(link, other);
-                self.tab.handle(Happened::Opened(link), self.now);
+                self.tab.handle(MachineInput::Opened(link), self.now);
                 self.node.handle(Input::LinkUp { link: other, codec: Codec::Postcard }, self.now);
             }
-            Todo::Send(link, frame) => {
-                self.tab.handle(Happened::Sent(link), self.now);
+            Action::Send(link, frame) => {
+                self.tab.handle(MachineInput::Sent(link), self.now);
                 if let Some(&other) = self.links.get(&link) {
                     self.node.handle(Input::Received { link: other, frame: frame.into() }, self.now);
                 }
             }
-            Todo::Close(link, refusal) => {
+            Action::Close(link, refusal) => {
                 if let Some(other) = self.links.remove(&link) {
                     self.node.handle(Input::LinkClosed { link: other, refusal }, self.now);
                 }
@@ -91,14 +91,14 @@ impl Pair {
             Output::Send { link, frame } => {
                 self.node.handle(Input::Sent { link }, self.now);
                 if let Some(link) = of(&self.links, link) {
-                    self.tab.handle(Happened::Frame(link, frame.to_vec()), self.now);
+                    self.tab.handle(MachineInput::Frame(link, frame.to_vec()), self.now);
                 }
             }
             Output::Close { link, refusal } => {
                 if let Some(link) = of(&self.links, link) {
                     self.links.remove(&link);
                     let (code, reason) = (refusal.code.number(), refusal.reason.into_owned());
-                    self.tab.handle(Happened::Closed { link, code, reason }, self.now);
+                    self.tab.handle(MachineInput::Closed { link, code, reason }, self.now);
                 }
             }
             Output::Dial { link, .. } => {
@@ -118,7 +118,7 @@ impl Pair {
                 None => break,
             }
             self.node.handle(Input::Timeout, self.now);
-            self.tab.handle(Happened::Timeout, self.now);
+            self.tab.handle(MachineInput::Timeout, self.now);
             self.settle();
         }
         self.now = end;
@@ -132,9 +132,9 @@ impl Pair {
         }
     }
 
-    fn standing(&self) -> &Standing {
+    fn member(&self) -> &MemberStatus {
         let last = self.reports.iter().rev().find_map(|report| match report {
-            Report::Standing(standing) => Some(standing),
+            Report::Status(status) => Some(status),
             _ => None,
         });
         last.expect("the member should have reported its status")
@@ -151,28 +151,27 @@ fn tab_joins_and_its_writes_replicate() {
     pair.join("c", "tab-1");
     pair.pass(2);
     assert_eq!(pair.status("tab-1"), Some(Status::Alive));
-    let standing = pair.standing();
-    assert_eq!(
-        (standing.status, standing.host.as_ref(), standing.active),
-        (Status::Alive, Some(&id("n1")), 2)
-    );
+    let status = pair.member();
+    assert_eq!((status.status, status.host.as_ref(), status.active), (Status::Alive, Some(&id("n1")), 2));
 
-    let write = |id, key: &str, change| Order::Write { id, key: key.to_owned(), change };
-    pair.order(write(1, "color", Change::Set("\"teal\"".to_owned(), None)));
-    pair.order(write(2, "visits", Change::Increment(3)));
-    pair.order(write(3, "tags", Change::Add("1".to_owned())));
+    let write = |id, key: &str, change| Instruction::Write { id, key: key.to_owned(), change };
+    pair.send(write(1, "color", Change::Set("\"teal\"".to_owned(), None)));
+    pair.send(write(2, "visits", Change::Increment(3)));
+    pair.send(write(3, "tags", Change::Add("1".to_owned())));
     pair.pass(1);
     let key = |key: &str| Key::new(key).unwrap();
     assert_eq!(pair.node.state().register(&key("color")).map(Value::to_json), Some("teal".into()));
     assert_eq!(pair.node.state().counter(&key("visits")), Some(3));
-    let reads = |kind, text: &str| Ok(Reads { changed: true, now: Some((kind, text.to_owned())) });
-    for (id, outcome) in
-        [(1, reads(Kind::Register, "\"teal\"")), (2, reads(Kind::Counter, "3")), (3, reads(Kind::Set, "[1]"))]
-    {
+    let result = |kind, text: &str| Ok(WriteResult { changed: true, now: Some((kind, text.to_owned())) });
+    for (id, outcome) in [
+        (1, result(Kind::Register, "\"teal\"")),
+        (2, result(Kind::Counter, "3")),
+        (3, result(Kind::Set, "[1]")),
+    ] {
         assert!(pair.reports.contains(&Report::Wrote { id, outcome }), "{:#?}", pair.reports);
     }
-    assert_eq!(pair.standing().store, pair.node.state().version().hash.0);
-    pair.order(write(4, "color", Change::Set("1".to_owned(), Some(2_000))));
+    assert_eq!(pair.member().store, pair.node.state().version().hash.0);
+    pair.send(write(4, "color", Change::Set("1".to_owned(), Some(2_000))));
     pair.pass(4);
     assert!(pair.node.state().register(&key("color")).is_none(), "the value has expired");
 }
@@ -185,19 +184,19 @@ fn invalid_writes_are_rejected_and_the_member_keeps_running() {
             .iter()
             .any(|report| matches!(report, Report::Wrote { id, outcome: Err(_) } if *id == wanted))
     };
-    let write = |id, key: &str, change| Order::Write { id, key: key.to_owned(), change };
-    pair.order(write(1, "k", Change::Increment(1)));
+    let write = |id, key: &str, change| Instruction::Write { id, key: key.to_owned(), change };
+    pair.send(write(1, "k", Change::Increment(1)));
     assert!(refused(&pair, 1), "a write before joining is rejected");
     pair.join("c", "tab-1");
-    pair.order(write(2, "", Change::Increment(1)));
-    pair.order(write(3, "k", Change::Set("{".to_owned(), None)));
-    pair.order(write(4, "k", Change::Set("1".to_owned(), None)));
-    pair.order(write(5, "k", Change::Increment(1)));
+    pair.send(write(2, "", Change::Increment(1)));
+    pair.send(write(3, "k", Change::Set("{".to_owned(), None)));
+    pair.send(write(4, "k", Change::Set("1".to_owned(), None)));
+    pair.send(write(5, "k", Change::Increment(1)));
     assert_eq!([2, 3, 4, 5].map(|id| refused(&pair, id)), [true, true, false, true]);
-    pair.tab.handle(Happened::Told(vec![250]), pair.now);
+    pair.tab.handle(MachineInput::Message(vec![250]), pair.now);
     pair.settle();
-    assert!(matches!(pair.reports.iter().rev().nth(1), Some(Report::Impossible(_))));
-    assert_eq!(pair.standing().status, Status::Alive);
+    assert!(matches!(pair.reports.iter().rev().nth(1), Some(Report::Failed(_))));
+    assert_eq!(pair.member().status, Status::Alive);
 }
 
 #[test]
@@ -205,10 +204,10 @@ fn tab_that_leaves_or_closes_is_marked_as_left_and_can_rejoin() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     pair.pass(2);
-    pair.order(Order::Leave);
+    pair.send(Instruction::Leave);
     pair.pass(4);
     assert_eq!(pair.status("tab-1"), Some(Status::Left));
-    assert_eq!(pair.standing().end, Some(End::Left));
+    assert_eq!(pair.member().end, Some(End::Left));
 
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
@@ -229,9 +228,9 @@ fn cluster_name_mismatch_is_reported() {
     let mut pair = Pair::new();
     pair.join("elsewhere", "tab-1");
     pair.pass(1);
-    let standing = pair.standing();
-    assert_eq!((standing.status, standing.linked.len()), (Status::Joining, 0));
-    assert!(standing.trouble.as_ref().is_some_and(|words| words.contains("cluster")), "{standing:?}");
+    let status = pair.member();
+    assert_eq!((status.status, status.linked.len()), (Status::Joining, 0));
+    assert!(status.error.as_ref().is_some_and(|words| words.contains("cluster")), "{status:?}");
 }
 
 #[test]
@@ -240,11 +239,11 @@ fn member_stops_when_its_name_is_rejected() {
     pair.join("c", "tab-1");
     let link = *pair.links.keys().next().unwrap();
     let (code, reason) = (CloseCode::NameTaken.number(), "not yours".to_owned());
-    pair.tab.handle(Happened::Closed { link, code, reason }, pair.now);
+    pair.tab.handle(MachineInput::Closed { link, code, reason }, pair.now);
     pair.settle();
-    let standing = pair.standing();
-    assert_eq!(standing.end, Some(End::NameTaken));
-    assert_eq!(standing.trouble.as_deref(), Some("not yours"));
+    let status = pair.member();
+    assert_eq!(status.end, Some(End::NameTaken));
+    assert_eq!(status.error.as_deref(), Some("not yours"));
 }
 
 #[test]
@@ -254,14 +253,14 @@ fn member_reports_a_lost_host_and_reconnects() {
     pair.pass(2);
     pair.is_cut = true;
     for link in mem::take(&mut pair.links).into_keys() {
-        let closed = Happened::Closed { link, code: 1006, reason: String::new() };
+        let closed = MachineInput::Closed { link, code: 1006, reason: String::new() };
         pair.tab.handle(closed, pair.now);
     }
     pair.pass(3);
-    assert!(pair.standing().trouble.is_some() && pair.standing().host.is_none());
+    assert!(pair.member().error.is_some() && pair.member().host.is_none());
     pair.is_cut = false;
     pair.pass(40);
-    assert_eq!(pair.standing().host, Some(id("n1")));
+    assert_eq!(pair.member().host, Some(id("n1")));
     assert_eq!(pair.status("tab-1"), Some(Status::Alive));
 }
 
@@ -271,9 +270,9 @@ fn text_frame_closes_the_link() {
     pair.join("c", "tab-1");
     pair.pass(1);
     let link = *pair.links.keys().next().unwrap();
-    pair.tab.handle(Happened::Strange(link), pair.now);
+    pair.tab.handle(MachineInput::TextFrame(link), pair.now);
     let closed = std::iter::from_fn(|| pair.tab.poll()).any(
-        |todo| matches!(todo, Todo::Close(at, refusal) if at == link && refusal.code == CloseCode::Malformed),
+        |action| matches!(action, Action::Close(at, refusal) if at == link && refusal.code == CloseCode::Malformed),
     );
     assert!(closed);
 }

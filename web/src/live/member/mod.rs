@@ -13,5 +13,5 @@ mod tab;
 mod panel;
 pub mod room;
 
-pub(super) use panel::MemberRow;
-pub(super) use tab::{Tab, Word};
+pub(super) use panel::BrowserNodePanel;
+pub(super) use tab::{BrowserNode, WorkerEvent};

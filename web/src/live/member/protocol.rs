@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// A command from the page to the member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Order {
+pub enum Instruction {
     /// Joins a cluster. The command is ignored if the worker has already started a member.
     Join(Box<Join>),
     /// Writes to the member's store.
@@ -29,7 +29,7 @@ pub struct Join {
     /// The gossip settings, copied from the observed node.
     pub tuning: Tuning,
     /// Pairs of an address in `at` and its access token, for the addresses that have one.
-    pub passes: Vec<(String, String)>,
+    pub tokens: Vec<(String, String)>,
 }
 
 impl Join {
@@ -58,21 +58,21 @@ pub enum Change {
 pub enum Report {
     /// The member's status. It is sent after every command, and a few times per second while the engine
     /// is active.
-    Standing(Box<Standing>),
+    Status(Box<MemberStatus>),
     /// The result of a write.
     Wrote {
-        /// The request ID from `Order::Write`.
+        /// The request ID from `Instruction::Write`.
         id: u64,
         /// The key's value after the write, or the error.
-        outcome: Result<Reads, String>,
+        outcome: Result<WriteResult, String>,
     },
     /// The member could not start, or could not decode a command.
-    Impossible(String),
+    Failed(String),
 }
 
 /// The state of a key after a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reads {
+pub struct WriteResult {
     pub changed: bool,
     /// The kind of the key's value and its JSON text, or `None` if the key has no value.
     pub now: Option<(Kind, String)>,
@@ -80,7 +80,7 @@ pub struct Reads {
 
 /// A status report of this tab's member.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct MemberStatus {
     pub name: NodeId,
     /// The member's status in its own member list.
     pub status: Status,
@@ -105,16 +105,16 @@ pub struct Standing {
     /// Number of suspicions that the member has refuted.
     pub refutations: u64,
     /// The reason for the latest link failure, if the member has no open link.
-    pub trouble: Option<String>,
+    pub error: Option<String>,
     /// The latest change to the member's store.
-    pub heard: Option<Heard>,
+    pub last_change: Option<LastChange>,
     /// The reason why the member stopped, if it has.
     pub end: Option<End>,
 }
 
 /// A change to the member's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heard {
+pub struct LastChange {
     pub key: String,
     /// The key's current value as JSON text, or `None` if it has no value.
     pub value: Option<String>,

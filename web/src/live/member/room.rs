@@ -1,12 +1,12 @@
 //! The page that phones open in audience mode (`rumormill demo --room`). The phone joins the cluster, and its
 //! screen turns green when its store changes.
 
-use super::protocol::{Heard, Standing};
-use super::{Tab, Word};
+use super::protocol::{LastChange, MemberStatus};
+use super::{BrowserNode, WorkerEvent};
+use crate::browser::http::{self, Response};
 use crate::browser::page;
-use crate::browser::socket::{Seen, look_at};
 use crate::browser::time::{Timeout, random_u32};
-use crate::live::dial::pass;
+use crate::live::dial::credentials;
 use crate::ui::{Button, ButtonKind};
 use rumormill_api::exact::Command;
 use rumormill_api::room::Seat;
@@ -27,7 +27,7 @@ pub fn token() -> Option<String> {
 /// The root component of the audience-mode page.
 #[derive(Debug)]
 pub struct Room {
-    tab: Tab,
+    tab: BrowserNode,
     is_refused: bool,
     /// While the screen is green, the timer that resets it.
     green: Option<Timeout>,
@@ -39,18 +39,20 @@ pub struct Room {
 #[derive(Debug)]
 pub enum Msg {
     /// The server responded to the request for a seat (the parameters for joining).
-    Seat(Seen),
+    Seat(Option<Response>),
     /// A message from the member's worker, with that worker's sequence number.
-    Tab((u64, Word)),
+    Tab((u64, WorkerEvent)),
     /// The user pressed the button that starts a rumor.
     Rumor,
     /// The timer that resets the green screen has expired.
     Fade,
 }
 
-fn ask_for_seat(link: &html::Scope<Room>) {
+fn request_seat(link: &html::Scope<Room>) {
     link.send_future(async {
-        Msg::Seat(look_at(&format!("room/{}/seat", token().unwrap_or_default())).await)
+        Msg::Seat(
+            http::request("GET", &format!("room/{}/seat", token().unwrap_or_default()), None, None).await,
+        )
     });
 }
 
@@ -60,24 +62,25 @@ impl Component for Room {
 
     fn create(ctx: &Context<Self>) -> Self {
         let link = ctx.link().clone();
-        ask_for_seat(&link);
-        let tab = Tab::new(link.callback(Msg::Tab));
+        request_seat(&link);
+        let tab = BrowserNode::new(link.callback(Msg::Tab));
         Self {
             tab,
             is_refused: false,
             green: None,
-            _other_code: page::on_hash_change(move |_| ask_for_seat(&link)),
+            _other_code: page::on_hash_change(move |_| request_seat(&link)),
         }
     }
 
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
-            Msg::Seat(seen) => self.is_refused = self.join(seen).is_none(),
-            Msg::Tab((turn, word)) => {
-                let heard = |tab: &Tab| tab.standing().and_then(|standing| standing.heard.clone());
-                let before = heard(&self.tab);
-                self.tab.hear(turn, word);
-                if heard(&self.tab).is_some_and(|heard| Some(heard) != before) {
+            Msg::Seat(response) => self.is_refused = self.join(response).is_none(),
+            Msg::Tab((generation, event)) => {
+                let last_change =
+                    |tab: &BrowserNode| tab.status().and_then(|status| status.last_change.clone());
+                let before = last_change(&self.tab);
+                self.tab.on_event(generation, event);
+                if last_change(&self.tab).is_some_and(|last_change| Some(last_change) != before) {
                     let link = ctx.link().clone();
                     self.green = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
                 }
@@ -89,30 +92,32 @@ impl Component for Room {
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        let standing = self.tab.standing();
-        let member = standing.filter(|standing| !standing.linked.is_empty() && !self.is_refused);
-        let (title, words) = match (member, self.tab.failure()) {
-            (Some(Standing { heard: Some(Heard { key, value, from }), .. }), _) => (
-                from.as_ref().map_or("You started a rumor".to_owned(), |from| format!("Heard from {from}")),
-                value.as_ref().map_or_else(|| format!("{key} is gone"), |value| format!("{key} = {value}")),
+        let status = self.tab.status();
+        let member = status.filter(|status| !status.linked.is_empty() && !self.is_refused);
+        let (title, text) = match (member, self.tab.failure()) {
+            (Some(MemberStatus { last_change: Some(LastChange { key, value, from }), .. }), _) => (
+                from.as_ref()
+                    .map_or("You started a rumor".to_owned(), |from| format!("Received from {from}")),
+                value
+                    .as_ref()
+                    .map_or_else(|| format!("{key} was deleted"), |value| format!("{key} = {value}")),
             ),
             (Some(_), _) => {
-                ("You are a node".into(), "This screen turns green when it hears something.".into())
+                ("You are a node".into(), "This screen turns green when it receives an update.".into())
             }
             _ if self.is_refused => (
-                "This code opens no room".into(),
+                "This code is not valid".into(),
                 "Its demo may have ended. Scan the code that is shown now.".into(),
             ),
-            (None, Some(why)) => ("This page cannot take part".into(), why.into()),
-            _ if standing.is_some_and(|standing| standing.trouble.is_some()) => (
-                "No connection".into(),
-                "This page keeps trying. If the demo was started again, scan its new code.".into(),
-            ),
+            (None, Some(why)) => ("This page cannot join the cluster".into(), why.into()),
+            _ if status.is_some_and(|status| status.error.is_some()) => {
+                ("No connection".into(), "Retrying. If the demo was restarted, scan its new code.".into())
+            }
             _ => ("Joining…".into(), String::new()),
         };
         html! {
             <main class={classes!("room", member.and(self.green.as_ref()).map(|_| "has-heard"))} data-testid="room">
-                <div role="status"><h1>{ title }</h1><p class="room-news">{ words }</p></div>
+                <div role="status"><h1>{ title }</h1><p class="room-news">{ text }</p></div>
                 if let Some(member) = member {
                     <Button label="Start a rumor" kind={ButtonKind::Primary} testid="room-rumor" onclick={ctx.link().callback(|()| Msg::Rumor)} />
                     <p>{ format!("You are {}, one of {} members.", member.name, member.active) }</p>
@@ -125,13 +130,13 @@ impl Component for Room {
 impl Room {
     /// Joins through randomly chosen nodes, so that phones are spread over the cluster. Returns `None` if the
     /// response contains no valid seat.
-    fn join(&mut self, seen: Seen) -> Option<()> {
-        let Seen::Answer { status: 200, body } = seen else { return None };
+    fn join(&mut self, response: Option<Response>) -> Option<()> {
+        let Some(Response { status: 200, body }) = response else { return None };
         let Seat { cluster, badge, tuning, nodes } = serde_json::from_str(&body).ok()?;
         let (room, token, first) = (page::own_socket_address()?, token()?, random_u32() / 2);
         let at = (0..nodes.min(NODES_MAX))
-            .map(|turn| format!("{room}/room/{token}/{}/gossip", (first + turn) % nodes));
-        pass::keep_badge(Some(badge));
+            .map(|offset| format!("{room}/room/{token}/{}/gossip", (first + offset) % nodes));
+        credentials::set_badge(Some(badge));
         self.tab.join(cluster, at.collect(), tuning);
         Some(())
     }

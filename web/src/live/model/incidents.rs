@@ -8,28 +8,25 @@ use rumormill_api::IncidentView;
 use rumormill_core::NodeId;
 
 /// Maximum expected difference between the times at which two nodes notice the same event, in microseconds.
-pub const APART_US: u64 = 5_000_000;
+const TOLERANCE_US: u64 = 5_000_000;
 
 /// Upper bound on the time that a service's first health check is expected to take, in microseconds.
 const FIRST_CHECK_US: u64 = 1_000_000;
 
 /// The outcome of a service's incident if the witness lost contact with the service's node.
-pub const GONE: &str = "gone with its node";
+pub const NODE_LOST: &str = "gone with its node";
 
 /// An incident, and the node that recorded it.
 pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
 
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
-pub fn distinct<'a>(
-    all: impl Iterator<Item = Witnessed<'a>>,
-    observed: &[IncidentView],
-) -> Vec<Witnessed<'a>> {
+pub fn distinct<'a>(all: impl Iterator<Item = Witnessed<'a>>, own: &[IncidentView]) -> Vec<Witnessed<'a>> {
     // An incident counts as ongoing only if the observed node also reports it as ongoing.
-    let is_held = |it: &IncidentView| {
-        observed.iter().any(|own| lasts(own) && is_same_run(own, it) && own.state == it.state)
+    let is_confirmed = |it: &IncidentView| {
+        own.iter().any(|own| is_ongoing(own) && is_same_subject(own, it) && own.state == it.state)
     };
     let mut kept: Vec<Witnessed<'a>> = Vec::new();
-    for (new, witness) in all.filter(|(it, _)| !is_start(it) && (!lasts(it) || is_held(it))) {
+    for (new, witness) in all.filter(|(it, _)| !is_start(it) && (!is_ongoing(it) || is_confirmed(it))) {
         // Two records from the same witness are separate incidents, unless they start at the same time and
         // are thus duplicates.
         let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
@@ -46,14 +43,14 @@ pub fn distinct<'a>(
 /// A node cannot learn of an incident's end before it happens, so a witness with a much later end time was
 /// frozen or partitioned. Its record never replaces that of a witness that learned of the end promptly.
 fn covers(a: &IncidentView, b: &IncidentView) -> bool {
-    if !is_same_run(a, b) {
+    if !is_same_subject(a, b) {
         return false;
     }
-    let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { APART_US };
+    let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { TOLERANCE_US };
     let begins_in_time = a.since_us <= b.since_us + leeway_us;
     let (a_until_us, b_until_us) = (a.until_us.unwrap_or(u64::MAX), b.until_us.unwrap_or(u64::MAX));
-    let lasts_as_long = a_until_us.saturating_add(APART_US) >= b_until_us;
-    let ends_in_time = a_until_us <= b_until_us.saturating_add(APART_US);
+    let lasts_as_long = a_until_us.saturating_add(TOLERANCE_US) >= b_until_us;
+    let ends_in_time = a_until_us <= b_until_us.saturating_add(TOLERANCE_US);
     let is_alike = a.state == b.state;
     if ends(a, "restarted") && ends(b, "restarted") {
         // A node generation ends only once, so both records refer to the same restart.
@@ -67,14 +64,14 @@ fn covers(a: &IncidentView, b: &IncidentView) -> bool {
         && match a.service {
             None if is_alike => lasts_as_long && ends_in_time,
             None => lasts_as_long && a.state == "down" && b.state == "suspect" && !ends(b, "restarted"),
-            Some(_) if ends(b, GONE) || lasts(b) => is_alike && lasts_as_long,
+            Some(_) if ends(b, NODE_LOST) || is_ongoing(b) => is_alike && lasts_as_long,
             Some(_) => {
                 is_alike && a.then == b.then && ends_in_time && (lasts_as_long || a_until_us > b.since_us)
             }
         }
 }
 
-fn is_same_run(a: &IncidentView, b: &IncidentView) -> bool {
+fn is_same_subject(a: &IncidentView, b: &IncidentView) -> bool {
     (a.generation, &a.node, &a.service) == (b.generation, &b.node, &b.service)
 }
 
@@ -90,7 +87,7 @@ fn ends(incident: &IncidentView, then: &str) -> bool {
     incident.then.as_deref() == Some(then)
 }
 
-pub fn lasts(incident: &IncidentView) -> bool {
+pub fn is_ongoing(incident: &IncidentView) -> bool {
     incident.until_us.is_none()
 }
 
@@ -102,5 +99,5 @@ pub fn is_instant(incident: &IncidentView) -> bool {
 
 /// Returns `true` if the incident shows that `member` is currently suspected, down or has left.
 pub fn is_absence_of(incident: &IncidentView, member: &NodeId) -> bool {
-    incident.node == *member && incident.service.is_none() && lasts(incident)
+    incident.node == *member && incident.service.is_none() && is_ongoing(incident)
 }

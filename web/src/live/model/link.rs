@@ -1,51 +1,121 @@
-//! Parses and formats Live's URL query, which stores the observed node, the view, the tracked key and the
-//! selected member.
+//! Parses and formats Live's URL query, which names the connected node, the tab and the selection.
 
-use crate::lab::model::view_kind::ViewKind;
-use crate::route::{decode, encode, value};
+use crate::draw::views::ViewKind;
+use crate::route::{Route, Section, decode, encode, value};
 use rumormill_core::NodeId;
+
+/// A tab of Live.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Tab {
+    #[default]
+    Overview,
+    Nodes,
+    Services,
+    Keys,
+    Events,
+    Topology,
+}
+
+impl Tab {
+    /// All tabs, in display order.
+    pub const ALL: [Self; 6] =
+        [Self::Overview, Self::Nodes, Self::Services, Self::Keys, Self::Events, Self::Topology];
+
+    /// Returns the name that identifies the tab in URLs.
+    pub fn as_str(self) -> &'static str {
+        ["overview", "nodes", "services", "keys", "events", "topology"][self as usize]
+    }
+
+    pub fn title(self) -> &'static str {
+        ["Overview", "Nodes", "Services", "Key/Value", "Events", "Topology"][self as usize]
+    }
+}
 
 /// The state of Live that is stored in the URL.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Link {
-    /// The observed node's address, not yet validated, or `None` if the URL names no node.
+    /// The connected node's address, not yet validated.
     pub node: Option<String>,
-    /// The selected view. The ring view is the default, and is omitted from the URL.
-    pub shown: ViewKind,
-    /// The tracked key. The diagram shows which members have it.
+    pub tab: Tab,
+    /// The view of the Topology tab.
+    pub view: ViewKind,
+    /// The key that the Key/Value tab shows, or by which the Topology tab colours the nodes.
     pub key: Option<String>,
-    pub selected: Option<NodeId>,
+    /// The node that the Nodes tab shows, or that the Topology tab highlights.
+    pub member: Option<NodeId>,
+    /// The service that the Services tab shows.
+    pub service: Option<String>,
+    /// The time before which the Events tab lists key changes, in microseconds since the Unix epoch.
+    pub before_us: Option<u64>,
 }
 
 impl Link {
-    /// Parses a URL query, ignoring invalid parameters.
+    /// Parses a URL query, ignoring invalid parameters. Links from version 0.1 have no tab, so they open the
+    /// tab that contains their view or selection.
     pub fn parse(query: &str) -> Self {
         let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
-        let shown = value("view").and_then(|view| ViewKind::parse(&view));
+        let view = value("view").and_then(|view| ViewKind::parse(&view));
+        let (key, member) = (value("key"), value("sel").and_then(|name| NodeId::new(&name).ok()));
+        let named = value("tab").and_then(|name| Tab::ALL.into_iter().find(|tab| tab.as_str() == name));
+        let tab = named.unwrap_or(match view {
+            Some(ViewKind::Table) => Tab::Nodes,
+            Some(_) => Tab::Topology,
+            None if key.is_some() => Tab::Keys,
+            None if member.is_some() => Tab::Nodes,
+            None => Tab::Overview,
+        });
         Self {
             node: value("node"),
-            shown: shown.filter(ViewKind::is_live).unwrap_or_default(),
-            key: value("key"),
-            selected: value("sel").and_then(|name| NodeId::new(&name).ok()),
+            tab,
+            view: view.filter(ViewKind::is_live).unwrap_or_default(),
+            key,
+            member,
+            service: value("service"),
+            before_us: value("before").and_then(|time| time.parse().ok()),
         }
+    }
+
+    /// Returns the link to a tab of the same cluster, without a selection.
+    pub fn to(&self, tab: Tab) -> Self {
+        Self { node: self.node.clone(), tab, ..Self::default() }
+    }
+
+    pub fn to_member(&self, member: &NodeId) -> Self {
+        Self { member: Some(member.clone()), ..self.to(Tab::Nodes) }
+    }
+
+    pub fn to_service(&self, name: &str) -> Self {
+        Self { service: Some(name.to_owned()), ..self.to(Tab::Services) }
+    }
+
+    pub fn to_key(&self, key: &str) -> Self {
+        Self { key: Some(key.to_owned()), ..self.to(Tab::Keys) }
+    }
+
+    /// Returns the URL fragment, including `#`.
+    pub fn href(&self) -> String {
+        Route::to(Section::Live, &self.to_string()).to_string()
     }
 }
 
 /// Formats the link as a URL query.
 impl std::fmt::Display for Link {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let view = Some(self.shown).filter(|shown| *shown != ViewKind::Ring).map(ViewKind::as_str);
+        let before = self.before_us.map(|us| us.to_string());
         let pairs = [
             ("node", self.node.as_deref()),
-            ("view", view),
+            ("tab", (self.tab != Tab::Overview).then(|| self.tab.as_str())),
+            ("view", (self.view != ViewKind::Ring).then(|| self.view.as_str())),
             ("key", self.key.as_deref()),
-            ("sel", self.selected.as_ref().map(NodeId::as_str)),
+            ("sel", self.member.as_ref().map(NodeId::as_str)),
+            ("service", self.service.as_deref()),
+            ("before", before.as_deref()),
         ];
-        let mut between = "";
-        for (key, value) in pairs {
+        let mut separator = "";
+        for (name, value) in pairs {
             if let Some(value) = value {
-                write!(f, "{between}{key}={}", encode(value))?;
-                between = "&";
+                write!(f, "{separator}{name}={}", encode(value))?;
+                separator = "&";
             }
         }
         Ok(())
@@ -56,34 +126,46 @@ impl std::fmt::Display for Link {
 mod tests {
     use super::*;
 
-    fn check(query: &str, node: Option<&str>, shown: ViewKind, selected: Option<&str>) {
-        let selected = selected.map(|name| NodeId::new(name).expect("a valid name"));
-        let expected = Link { node: node.map(str::to_owned), shown, selected, ..Link::default() };
-        assert_eq!(Link::parse(query), expected, "{query}");
+    #[test]
+    fn invalid_parameters_are_ignored() {
+        for (query, expected) in [
+            ("", ""),
+            ("node=&tab=pie&before=soon", ""),
+            ("a=b&node=ws%3A%2F%2Fh", "node=ws://h"),
+            ("node=100%&view=pie&sel=", "node=100%25"),
+        ] {
+            assert_eq!(Link::parse(query).to_string(), expected, "{query}");
+        }
     }
 
     #[test]
-    fn invalid_parameters_are_ignored() {
-        check("", None, ViewKind::Ring, None);
-        check("node=", None, ViewKind::Ring, None);
-        check("node=ws://h:1/observe", Some("ws://h:1/observe"), ViewKind::Ring, None);
-        check("a=b&node=ws%3A%2F%2Fh&view=table", Some("ws://h"), ViewKind::Table, None);
-        check("node=100%&view=pie&sel=", Some("100%"), ViewKind::Ring, None);
-        check("node=%zz%2&sel=n%2D1", Some("%zz%2"), ViewKind::Ring, Some("n-1"));
+    fn released_links_open_the_matching_tab() {
+        for (query, expected) in [
+            ("node=h:1", "node=h:1"),
+            ("view=table", "tab=nodes"),
+            ("view=table&sel=n2", "tab=nodes&sel=n2"),
+            ("sel=n%2D1", "tab=nodes&sel=n-1"),
+            ("key=a/b", "tab=keys&key=a/b"),
+            ("view=way&key=k&sel=n1", "tab=topology&view=way&key=k&sel=n1"),
+            ("view=space-time", "tab=topology"),
+        ] {
+            assert_eq!(Link::parse(query).to_string(), expected, "{query}");
+        }
     }
 
     #[test]
     fn link_round_trips_through_its_query() {
         for node in ["ws://127.0.0.1:7700", "wss://[::1]:1/a b?c=d&e#f%", "ä"] {
             let link = Link {
-                shown: ViewKind::Matrix,
-                key: Some("a/b c&d".to_owned()),
-                selected: NodeId::new("n-3").ok(),
                 node: Some(node.to_owned()),
+                tab: Tab::Events,
+                view: ViewKind::Matrix,
+                key: Some("a/b c&d".to_owned()),
+                member: NodeId::new("n-3").ok(),
+                service: Some("a&b".to_owned()),
+                before_us: Some(7),
             };
             assert_eq!(Link::parse(&link.to_string()), link);
         }
-        assert_eq!(Link::parse("node=ws://h:1").to_string(), "node=ws://h:1");
-        assert_eq!(Link::parse("").to_string(), "");
     }
 }

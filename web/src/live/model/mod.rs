@@ -1,29 +1,27 @@
 //! The dashboard's model of a live cluster, and the data derived from it. These modules perform no I/O:
 //! callers pass in the node's messages and the current time.
 
-pub mod around;
-pub mod at_risk;
-pub mod feed;
+pub mod diff;
+pub mod draft;
+pub mod events;
 pub mod flash;
-pub mod history;
-pub mod holders;
+pub mod incident_log;
 pub mod incidents;
-pub mod knowledge;
-pub mod lanes;
+pub mod key_tree;
+pub mod lab_copy;
+pub mod labels;
 pub mod link;
-pub mod measure;
-pub mod message;
+pub mod lost_writes;
+pub mod members;
+pub mod propagation;
+pub mod queries;
 pub mod rates;
-pub mod remembered;
 pub mod replay;
+pub mod replicas;
 pub mod requests;
+pub mod services;
 pub mod shortcuts;
 pub mod state;
-pub mod time;
-pub mod traces;
-pub mod troubles;
+pub mod summary;
 pub mod values;
-pub mod way;
-pub mod what_if;
-pub mod words;
 pub mod zones;

@@ -11,14 +11,14 @@ const SECOND_US: u64 = 1_000_000;
 
 /// Counter readings that are more than this many microseconds apart leave a gap. A node sends at least one
 /// update per second, so updates were missed between them.
-const APART_MOST_US: u64 = 3 * SECOND_US;
+const GAP_MIN_US: u64 = 3 * SECOND_US;
 
 /// If the node's clock jumps back by more than this many seconds, the series restarts, because new samples
 /// would overlap old ones.
-const CLOCK_BACK_MOST_S: u64 = 2;
+const CLOCK_BACK_MAX_S: u64 = 2;
 
 /// Minimum part of a second that must have been observed for its rates to be shown, in microseconds.
-const WATCHED_LEAST_US: u64 = SECOND_US / 4;
+const OBSERVED_MIN_US: u64 = SECOND_US / 4;
 
 /// The traffic rates during one second.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -41,7 +41,7 @@ pub struct Rates {
 /// they cover.
 #[derive(Debug, Clone, Copy, Default)]
 struct Second {
-    watched_us: u64,
+    observed_us: u64,
     sums: Rates,
 }
 
@@ -57,7 +57,7 @@ pub struct RateSeries {
 impl RateSeries {
     /// Adds a reading of the node's counters, taken at `at_us` on the node's clock.
     pub fn count(&mut self, totals: &Totals, at_us: u64) {
-        if at_us / SECOND_US + CLOCK_BACK_MOST_S < self.newest {
+        if at_us / SECOND_US + CLOCK_BACK_MAX_S < self.newest {
             *self = Self::default();
         }
         let last = self.last.replace((at_us, totals.clone()));
@@ -65,7 +65,7 @@ impl RateSeries {
         let Some((from_us, before)) = last else { return };
         let span_us = at_us.saturating_sub(from_us);
         let has_restarted = totals.sent_messages < before.sent_messages || totals.rounds < before.rounds;
-        if span_us == 0 || span_us > APART_MOST_US || has_restarted {
+        if span_us == 0 || span_us > GAP_MIN_US || has_restarted {
             return;
         }
         let grown = |of: fn(&Totals) -> u64| of(totals).saturating_sub(of(&before)) as f64;
@@ -101,7 +101,7 @@ impl RateSeries {
     pub fn current(&self) -> Option<Rates> {
         let mut newest_first = self.seconds.iter().rev();
         let running = newest_first.next()?;
-        if running.watched_us * 2 >= SECOND_US {
+        if running.observed_us * 2 >= SECOND_US {
             return running.rates();
         }
         newest_first.next().and_then(Second::rates).or_else(|| running.rates())
@@ -145,8 +145,8 @@ impl RateSeries {
 }
 
 impl Second {
-    fn add(&mut self, whole: &Rates, part: f64, watched_us: u64) {
-        self.watched_us += watched_us;
+    fn add(&mut self, whole: &Rates, part: f64, observed_us: u64) {
+        self.observed_us += observed_us;
         self.sums.sent_messages += whole.sent_messages * part;
         self.sums.received_messages += whole.received_messages * part;
         self.sums.sent_bytes += whole.sent_bytes * part;
@@ -156,10 +156,10 @@ impl Second {
     }
 
     fn rates(&self) -> Option<Rates> {
-        if self.watched_us < WATCHED_LEAST_US {
+        if self.observed_us < OBSERVED_MIN_US {
             return None;
         }
-        let per_second = SECOND_US as f64 / self.watched_us.min(SECOND_US) as f64;
+        let per_second = SECOND_US as f64 / self.observed_us.min(SECOND_US) as f64;
         let sums = &self.sums;
         Some(Rates {
             sent_messages: sums.sent_messages * per_second,

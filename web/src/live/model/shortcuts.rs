@@ -1,78 +1,49 @@
 //! Maps key presses to Live's keyboard shortcuts.
 
 use crate::browser::page::Key;
-use crate::lab::model::view_kind::ViewKind;
-use crate::live::model::history::Step;
-use crate::live::model::time::Turn;
+use crate::live::model::link::Tab;
 
-/// The HTML `id` of the field that the search shortcut focuses.
-pub const SEARCH_ID: &str = "live-event-words";
+/// The HTML `id` of the current tab's search field.
+pub const SEARCH_ID: &str = "live-search";
 
-/// The HTML `id` of the field that the write shortcut focuses.
-pub const WRITE_ID: &str = "live-write-key";
+/// The HTML `id` of the editor's key field.
+pub const KEY_FIELD_ID: &str = "live-write-key";
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Intent {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shortcut {
     Help,
-    /// Focuses the search field of the event list.
+    /// Focuses the search field of the current tab.
     Search,
-    /// Focuses the write form.
+    /// Opens the editor for a new key.
     Write,
-    Show(ViewKind),
-    /// Moves along the timeline.
-    Turn(Turn),
-    /// Closes the open message, or clears the selection.
-    Close,
+    Replay,
+    Tab(Tab),
 }
 
 /// The shortcuts and their descriptions, for the help dialog.
-pub const HELP: [(&str, &str); 11] = [
-    ("1 … 7", "The views, in the order of their list; 9 the zones"),
-    ("Space", "Pause, or go back to live"),
-    (". ,", "One event further, back"),
-    ("] [", "One round further, back"),
-    ("g G", "As far back as is known, back to live"),
-    ("p", "Go on from here, behind the present"),
-    ("/", "Search events"),
-    ("w", "Write"),
-    ("← → ↑ ↓", "Select a member, on the picture"),
-    ("Esc", "Close the message, select nobody"),
-    ("?", "This help"),
+pub const HELP: [(&str, &str); 7] = [
+    ("1 … 6", "Open a tab"),
+    ("/", "Search"),
+    ("w", "Write a key"),
+    ("r", "Open Replay"),
+    ("← → ↑ ↓", "Select a node in the graph"),
+    ("Enter", "Open the selected node"),
+    ("?", "Show this help"),
 ];
 
-/// Returns the action for a key press, if any. Presses in a field or dialog, and presses with a modifier, are
-/// ignored. `is_on` is whether single-key shortcuts are enabled.
-pub fn intent(key: &Key, is_on: bool) -> Option<Intent> {
-    if key.with_modifier || key.in_field || key.in_dialog {
-        return None;
-    }
-    if !is_on && key.is_sign() && key.name != "?" {
-        return None;
-    }
-    // Only the step shortcuts repeat while their key is held down.
-    let step = match key.name.as_str() {
-        "." => Some(Step::Event),
-        "," => Some(Step::BackEvent),
-        "]" => Some(Step::Round),
-        "[" => Some(Step::BackRound),
-        _ => None,
-    };
-    if let Some(step) = step {
-        return Some(Intent::Turn(Turn::Step(step)));
-    }
-    if key.repeated {
+/// Returns the shortcut for a key press, if any. Presses in a field or dialog, and presses with a modifier, are
+/// ignored. `is_enabled` is whether single-key shortcuts are enabled.
+pub fn shortcut(key: &Key, is_enabled: bool) -> Option<Shortcut> {
+    if key.with_modifier || key.in_field || key.in_dialog || key.repeated {
         return None;
     }
     match key.name.as_str() {
-        "?" => Some(Intent::Help),
-        "/" => Some(Intent::Search),
-        "w" => Some(Intent::Write),
-        " " if !key.on_button => Some(Intent::Turn(Turn::PauseOrFollow)),
-        "g" => Some(Intent::Turn(Turn::Step(Step::Start))),
-        "G" => Some(Intent::Turn(Turn::Follow)),
-        "p" => Some(Intent::Turn(Turn::GoOn)),
-        "Escape" => Some(Intent::Close),
-        key => ViewKind::of_key(key).filter(ViewKind::is_live).map(Intent::Show),
+        "?" => Some(Shortcut::Help),
+        _ if !is_enabled => None,
+        "/" => Some(Shortcut::Search),
+        "w" => Some(Shortcut::Write),
+        "r" => Some(Shortcut::Replay),
+        digit => Tab::ALL.get(digit.parse::<usize>().ok()?.checked_sub(1)?).copied().map(Shortcut::Tab),
     }
 }
 
@@ -86,34 +57,24 @@ mod tests {
 
     #[test]
     fn shortcuts_match_the_help() {
-        let check = |name: &str, expected| assert_eq!(intent(&key(name), true), expected, "{name}");
-        check("1", Some(Intent::Show(ViewKind::Ring)));
-        check("5", Some(Intent::Show(ViewKind::Matrix)));
-        check("7", Some(Intent::Show(ViewKind::Table)));
-        check("8", None);
-        check(" ", Some(Intent::Turn(Turn::PauseOrFollow)));
-        check(",", Some(Intent::Turn(Turn::Step(Step::BackEvent))));
-        check("G", Some(Intent::Turn(Turn::Follow)));
-        check("/", Some(Intent::Search));
-        check("w", Some(Intent::Write));
-        check("Escape", Some(Intent::Close));
-        check("?", Some(Intent::Help));
+        let check = |name: &str, expected| assert_eq!(shortcut(&key(name), true), expected, "{name}");
+        check("0", None);
+        check("1", Some(Shortcut::Tab(Tab::Overview)));
+        check("6", Some(Shortcut::Tab(Tab::Topology)));
+        check("7", None);
+        check("/", Some(Shortcut::Search));
+        check("w", Some(Shortcut::Write));
+        check("r", Some(Shortcut::Replay));
+        check("?", Some(Shortcut::Help));
     }
 
     #[test]
     fn shortcuts_are_ignored_in_controls_with_modifiers_and_when_disabled() {
-        assert_eq!(intent(&Key { on_button: true, ..key(" ") }, true), None);
-        assert_eq!(intent(&Key { in_field: true, ..key("w") }, true), None);
-        assert_eq!(intent(&Key { in_dialog: true, ..key("Escape") }, true), None);
-        assert_eq!(intent(&Key { with_modifier: true, ..key("1") }, true), None);
-        assert_eq!(intent(&Key { repeated: true, ..key(" ") }, true), None);
-        assert!(intent(&Key { repeated: true, ..key(".") }, true).is_some(), "a step shortcut repeats");
-        assert_eq!(intent(&key("w"), false), None, "single-key shortcuts are disabled");
-        assert_eq!(intent(&key("Escape"), false), Some(Intent::Close));
-        assert_eq!(
-            intent(&key("?"), false),
-            Some(Intent::Help),
-            "the help stays reachable, because it contains the switch"
-        );
+        assert_eq!(shortcut(&Key { in_field: true, ..key("w") }, true), None);
+        assert_eq!(shortcut(&Key { in_dialog: true, ..key("w") }, true), None);
+        assert_eq!(shortcut(&Key { with_modifier: true, ..key("1") }, true), None);
+        assert_eq!(shortcut(&Key { repeated: true, ..key("r") }, true), None);
+        assert_eq!(shortcut(&key("w"), false), None, "single-key shortcuts are disabled");
+        assert_eq!(shortcut(&key("?"), false), Some(Shortcut::Help), "the help contains the switch");
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, value::RawValue};
 const UNINDENTED_BYTES_MAX: usize = 60;
 
 /// Parses user input as JSON, or as a plain string if it is not valid JSON. The result is normalised in the
-/// same way as on a node.
+/// same form as on a node.
 pub fn value_from(typed: &str) -> Json {
     match RawValue::from_string(typed.to_owned()) {
         // If the JSON is not a valid store value, send it unchanged so that the node rejects it.
@@ -19,30 +19,30 @@ pub fn value_from(typed: &str) -> Json {
 
 /// The JSON type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub enum JsonType {
     Null,
-    Truth,
+    Boolean,
     Number,
-    Text,
-    List,
+    String,
+    Array,
     Object,
 }
 
-pub fn form(value: &Json) -> Form {
+pub fn json_type(value: &Json) -> JsonType {
     match value.0.get().bytes().next() {
-        Some(b'n') => Form::Null,
-        Some(b't' | b'f') => Form::Truth,
-        Some(b'"') => Form::Text,
-        Some(b'[') => Form::List,
-        Some(b'{') => Form::Object,
-        _ => Form::Number,
+        Some(b'n') => JsonType::Null,
+        Some(b't' | b'f') => JsonType::Boolean,
+        Some(b'"') => JsonType::String,
+        Some(b'[') => JsonType::Array,
+        Some(b'{') => JsonType::Object,
+        _ => JsonType::Number,
     }
 }
 
 /// Returns the HTML `dir` attribute for a value. Values other than strings are always left-to-right, even if
 /// they contain right-to-left text.
 pub fn direction(value: &Json) -> &'static str {
-    if form(value) == Form::Text { "auto" } else { "ltr" }
+    if json_type(value) == JsonType::String { "auto" } else { "ltr" }
 }
 
 /// Returns the elements of a JSON array, or an empty vector for any other value.
@@ -67,8 +67,8 @@ pub fn shown(value: &Json) -> String {
 
 /// Returns the forms of a value that a search matches against: as displayed, indented, and with escape
 /// sequences resolved. The iterator is lazy, so a form is built only if the previous ones did not match.
-pub fn readings(value: &Json) -> impl Iterator<Item = String> {
-    let ways: [fn(&Json) -> Option<String>; 3] = [
+pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
+    let forms: [fn(&Json) -> Option<String>; 3] = [
         |value| Some(shown(value)),
         indented,
         |value| {
@@ -76,7 +76,7 @@ pub fn readings(value: &Json) -> impl Iterator<Item = String> {
             value.0.get().contains('\\').then(unescaped)
         },
     ];
-    ways.into_iter().filter_map(move |way| way(value))
+    forms.into_iter().filter_map(move |form| form(value))
 }
 
 /// Formats a key for display. It is quoted if it is empty, or starts or ends with whitespace other than a
@@ -90,7 +90,7 @@ pub fn shown_key(text: &str) -> String {
 /// Pretty-prints an array or object that is too long for one line. Returns `None` for any other value.
 pub fn indented(value: &Json) -> Option<String> {
     let text = value.0.get();
-    if text.len() <= UNINDENTED_BYTES_MAX || !matches!(form(value), Form::List | Form::Object) {
+    if text.len() <= UNINDENTED_BYTES_MAX || !matches!(json_type(value), JsonType::Array | JsonType::Object) {
         return None;
     }
     let (mut lines, mut depth, mut before) = (String::new(), 0_usize, ' ');
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn additional_search_forms_exist_only_if_they_differ() {
-        let read = |value: Value| readings(&value.into()).collect::<Vec<_>>();
+        let read = |value: Value| searchable(&value.into()).collect::<Vec<_>>();
         assert_eq!(read(json!({ "a": "b" })), [r#"{"a":"b"}"#]);
         assert_eq!(read(json!("one\ntwo")), ["one\ntwo", "one↵two"]);
         assert_eq!(read(json!(["C:\\"])), [r#"["C:\\"]"#, r#"["C:\"]"#]);

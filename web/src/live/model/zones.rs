@@ -2,8 +2,9 @@
 
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
+use crate::live::model::lab_copy::round_trips;
+use crate::live::model::members::MemberRow;
 use crate::live::model::state::View;
-use crate::live::model::what_if::round_trips;
 use crate::runs::band::median;
 use rumormill_api::MemberView;
 use rumormill_core::sort::sort;
@@ -14,34 +15,29 @@ const TAG: &str = "zone";
 /// Number of recent round trips to a zone from which the displayed median is computed.
 const TRIPS_MAX: usize = 15;
 
-fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
-    member.tags.get(view.around.zone_tag.as_deref().unwrap_or(TAG)).map_or("", String::as_str)
-}
-
-fn members(view: &View) -> impl Iterator<Item = &MemberView> {
-    view.members.values().map(|member| &member.view)
+pub fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
+    member.tags.get(view.queries.zone_tag.as_deref().unwrap_or(TAG)).map_or("", String::as_str)
 }
 
 pub fn are_several(view: &View) -> bool {
-    let mut zones = members(view).map(|member| zone(member, view));
+    let mut zones = view.members().map(|member| zone(member, view));
     zones.next().is_some_and(|first| zones.any(|other| other != first))
 }
 
 fn names(view: &View) -> Vec<&str> {
-    let mut names: Vec<&str> = members(view).map(|member| zone(member, view)).collect();
+    let mut names: Vec<&str> = view.members().map(|member| zone(member, view)).collect();
     sort(&mut names);
     names.dedup();
     names
 }
 
-pub fn groups(view: &View) -> Zones {
+/// Returns the zones of `rows`, for the graph.
+pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
     let names = names(view);
-    let records = view.feed.lines().filter_map(|line| line.record());
-    let trips = view.node().map(|own| round_trips(records, own)).unwrap_or_default();
+    let trips = view.node().map(|own| round_trips(view.events.messages(), own)).unwrap_or_default();
     let title = |name: &&str| {
-        let count = nodes(members(view).filter(|member| zone(member, view) == *name).count() as u32);
-        let there: Vec<_> =
-            view.alive_peers().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
+        let count = nodes(view.members().filter(|member| zone(member, view) == *name).count() as u32);
+        let there: Vec<_> = view.queryable().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
         let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
         let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());
         let name = if name.is_empty() { "no zone" } else { name };
@@ -50,7 +46,7 @@ pub fn groups(view: &View) -> Zones {
             round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default(),
         ]
     };
-    let zones = members(view).map(|member| names.partition_point(|name| *name < zone(member, view)));
+    let zones = rows.iter().map(|row| names.partition_point(|name| *name < row.zone.as_str()));
     Zones { titles: names.iter().map(title).collect(), of_nodes: zones.collect(), outliers: Vec::new() }
 }
 
@@ -58,7 +54,8 @@ pub fn groups(view: &View) -> Zones {
 mod tests {
     use super::*;
     use crate::live::fixtures::{id, member, own, snapshot, status};
-    use crate::live::picture::input::tree_of_strategy;
+    use crate::live::graph::input::tree_of_strategy;
+    use crate::live::model::members::rows;
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
@@ -94,14 +91,14 @@ mod tests {
                 node: Some(id("a")),
                 event: TraceEvent::Node(event),
             };
-            view.feed.add(events.map(record).into(), 0);
+            view.events.add_records(events.map(record).into(), true);
         }
-        let Zones { titles, of_nodes: zones, .. } = groups(&view);
+        let Zones { titles, of_nodes: zones, .. } = groups(&view, &rows(&view, 0));
         assert_eq!(titles, [["no zone, 1 node", ""], ["us, 2 nodes", "round trip 80.0 ms"]]);
         assert_eq!(zones, [0, 1, 1]);
         assert_eq!(tree_of_strategy(&view), None);
-        view.around.zone_tag = Some("region".into());
-        assert_eq!(groups(&view).of_nodes, [0, 0, 0]);
+        view.queries.zone_tag = Some("region".into());
+        assert_eq!(groups(&view, &rows(&view, 0)).of_nodes, [0, 0, 0]);
         assert!(tree_of_strategy(&view).is_some());
     }
 }

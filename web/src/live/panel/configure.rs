@@ -3,13 +3,15 @@
 //! the form.
 
 use crate::lab::wire::setup::{Edit, Field, Setup};
-use crate::live::model::words::short;
-use crate::live::panel::write_form::receipt;
-use crate::live::session::Model;
+use crate::live::model::labels::short;
+use crate::live::msg;
+use crate::live::panel::cells;
+use crate::live::screen::Screen;
 use crate::ui::settings::Form;
 use crate::ui::{Button, ButtonKind, Check, Dialog, TextField, use_latest};
 use rumormill_core::{NodeId, Tuning};
 use serde_json::{Map, Value};
+use std::rc::Rc;
 use yew::prelude::*;
 
 /// The contents of the dialog's form.
@@ -49,16 +51,16 @@ impl Draft {
 
     /// Returns the settings to send, or an error message if a field is invalid or nothing has changed.
     fn changes(&self, before: &Self) -> Result<Map<String, Value>, String> {
-        let in_force = serde_json::to_value(before.tuning).expect("serialising the tuning should not fail");
+        let current = serde_json::to_value(before.tuning).expect("serialising the tuning should not fail");
         let mut changes = Map::new();
         for ((name, value), (_, old)) in self.values().into_iter().zip(before.values()) {
             if value != old || (name == "log" && self.is_log_edited && self.everywhere) {
                 changes.insert(name.to_owned(), value?);
-            } else if let Some(value) = in_force.get(name).filter(|_| self.everywhere) {
+            } else if let Some(value) = current.get(name).filter(|_| self.everywhere) {
                 changes.insert(name.to_owned(), value.clone());
             }
         }
-        if changes.is_empty() { Err("Nothing is changed yet.".to_owned()) } else { Ok(changes) }
+        if changes.is_empty() { Err("No setting has been changed.".to_owned()) } else { Ok(changes) }
     }
 
     /// Returns the form's fields with the names and JSON values that a node's configuration uses.
@@ -86,13 +88,9 @@ enum Msg {
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct ConfigureProps {
-    pub model: Model,
-    /// The revision counter of the query results, which triggers re-rendering.
-    pub revision: u64,
+    pub screen: Rc<Screen>,
     /// The members that can be configured, with the observed node first.
     pub members: Vec<NodeId>,
-    /// Called with the members to configure and the changes to apply.
-    pub on_tune: Callback<(Vec<NodeId>, Map<String, Value>)>,
     pub onclose: Callback<()>,
 }
 
@@ -100,17 +98,17 @@ pub(in crate::live) struct ConfigureProps {
 pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
     let draft = use_latest(|| None::<Draft>);
     let error = use_state(|| None::<String>);
-    let view = props.model.view.borrow();
-    let (Some(config), Some(status)) = (&view.around.config, &view.status) else {
+    let view = props.screen.view();
+    let (Some(config), Some(status)) = (&view.queries.config, &view.status) else {
         return html! {
             <Dialog title="Configuration" testid="live-configure" onclose={props.onclose.clone()}>
-                <p class="muted">{ "Asking the node how it is configured…" }</p>
+                <p class="muted">{ "Loading…" }</p>
             </Dialog>
         };
     };
     let before = Draft::new(&status.tuning, config.get("log").and_then(Value::as_str));
     let now = draft.get().as_ref().unwrap_or(&before).clone();
-    let (set_error, members, on_tune) = (error.setter(), props.members.clone(), props.on_tune.clone());
+    let (set_error, members, on_live) = (error.setter(), props.members.clone(), props.screen.on.clone());
     let on = Callback::from(move |message| {
         let mut now = draft.get().as_ref().unwrap_or(&before).clone();
         let count = if now.everywhere { members.len() } else { members.len().min(1) };
@@ -120,47 +118,44 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
             Msg::Log(log) => (now.log, now.is_log_edited) = (Some(log), true),
             Msg::Everywhere(everywhere) => now.everywhere = everywhere,
             Msg::Apply => match now.changes(&before) {
-                Ok(changes) => on_tune.emit((members[..count].to_vec(), changes)),
+                Ok(changes) => on_live.emit(msg::Msg::Configure(members[..count].to_vec(), changes)),
                 Err(why) => set_error.set(Some(why)),
             },
         }
         draft.change(|draft| *draft = Some(now));
     });
     let form = Form { prefix: "live-config-", setup: &now.setup, on: on.reform(Msg::Edit) };
-    let scope = format!(
-        "Give all {} members that can be asked every setting above, edited or not (the log only if you edit it)",
-        props.members.len()
-    );
+    let scope = format!("Apply all gossip settings to all {} reachable nodes", props.members.len());
     html! {
         <Dialog title={format!("Configuration of {}", short(&status.node))} testid="live-configure" onclose={props.onclose.clone()}>
             { form.strategy() }
             { form.gossip_and_limiter() }
             if let Some(value) = now.log.clone() {
-                <TextField label="Log" id="live-config-log" {value} hint="For example info, debug, or rumormill=debug"
+                <TextField label="Log filter" id="live-config-log" {value} hint="For example info, debug, or rumormill=debug"
                     oninput={on.reform(Msg::Log)} />
             }
             <Check label={scope} id="live-config-everywhere" checked={now.everywhere} onchange={on.reform(Msg::Everywhere)} />
-            <p class="muted">{ "It holds until the node is started again or gets SIGHUP: its configuration file is not changed." }</p>
-            if let Some(words) = &*error {
-                <p class="field-error" role="alert" data-testid="live-config-error">{ words }</p>
+            <p class="muted">{ "Changes last until the node restarts or receives SIGHUP. They do not modify its configuration file." }</p>
+            if let Some(text) = &*error {
+                <p class="field-error" role="alert" data-testid="live-config-error">{ text }</p>
             }
             <p><Button label="Apply" kind={ButtonKind::Primary} testid="live-config-apply" onclick={on.reform(|()| Msg::Apply)} /></p>
-            if !view.around.tuned.is_empty() {
-                <ul class="fates" role="status" data-testid="live-config-fates">
-                    { for view.around.tuned.iter().map(|(member, outcome)| fate(member, outcome.as_ref())) }
+            if !view.queries.configured.is_empty() {
+                <ul class="outcomes" aria-live="polite" data-testid="live-config-outcomes">
+                    { for view.queries.configured.iter().map(|(member, outcome)| result(member, outcome.as_ref())) }
                 </ul>
             }
         </Dialog>
     }
 }
 
-fn fate(member: &NodeId, outcome: Option<&Result<(), String>>) -> Html {
-    let (state, words) = match outcome {
-        None => ("pending", "asked, no answer yet".to_owned()),
-        Some(Ok(())) => ("done", "changed".to_owned()),
-        Some(Err(why)) => ("refused", format!("not confirmed: {why}")),
+fn result(member: &NodeId, outcome: Option<&Result<(), String>>) -> Html {
+    let (state, text) = match outcome {
+        None => ("pending", "pending".to_owned()),
+        Some(Ok(())) => ("done", "applied".to_owned()),
+        Some(Err(why)) => ("rejected", format!("failed: {why}")),
     };
-    receipt("live-config-fate", member.as_str().into(), state, words.into())
+    cells::outcome("live-config-outcome", member.as_str().into(), state, text.into())
 }
 
 #[cfg(test)]
@@ -222,6 +217,6 @@ mod tests {
         assert!(changes(LimiterConfig::RIAK, &[]).is_err(), "an unchanged form is rejected");
         let own = LimiterConfig::Bucket { capacity: 1_000_000, refill_per_s: 7, reserve: 1 };
         let there_and_back = [LimiterKind::Window, LimiterKind::Bucket].map(Edit::Limiter);
-        assert_eq!(changes(own, &there_and_back), Err("Nothing is changed yet.".to_owned()));
+        assert_eq!(changes(own, &there_and_back), Err("No setting has been changed.".to_owned()));
     }
 }

@@ -1,0 +1,55 @@
+//! The shell commands that the dashboard suggests. Addresses come from links and cluster names come from
+//! servers, so every argument is quoted.
+
+use super::address::NodeAddress;
+use super::failure::Challenge;
+
+/// The cluster name that the CLI assumes.
+const DEFAULT_CLUSTER: &str = "rumormill";
+
+/// Returns the command that prints an access token.
+pub fn token(challenge: &Challenge) -> String {
+    format!("rumormill token --role admin --for 12h{}", cluster_flag(challenge))
+}
+
+/// Returns the command that prints a dashboard link. Returns `None` behind a TLS proxy, through which the CLI
+/// cannot prove that it has the cluster key.
+pub fn link(address: &NodeAddress, challenge: &Challenge) -> Option<String> {
+    let url = quoted(address.page_url().trim_end_matches('/'));
+    (!address.is_secure())
+        .then(|| format!("rumormill dashboard --no-open --url {url}{}", cluster_flag(challenge)))
+}
+
+/// Returns the command that starts a node without a cluster key at `address`, and allows `origin` to use it.
+pub fn allow_origin(address: &NodeAddress, origin: &str) -> String {
+    let listen = address.listen_address().map(|listen| format!(" --listen {}", quoted(&listen)));
+    format!("rumormill run{} --insecure --origins {}", listen.unwrap_or_default(), quoted(origin))
+}
+
+fn cluster_flag(challenge: &Challenge) -> String {
+    let cluster = challenge.cluster.as_deref().filter(|cluster| *cluster != DEFAULT_CLUSTER);
+    cluster.map(|cluster| format!(" --cluster={}", quoted(cluster))).unwrap_or_default()
+}
+
+/// Quotes an argument for a POSIX shell. Control characters are removed, because a terminal would act on them.
+fn quoted(text: &str) -> String {
+    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/".contains(&byte)) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace(char::is_control, "").replace('\'', "'\\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::dial::address::PageOrigin;
+
+    #[test]
+    fn arguments_are_quoted() {
+        let address = NodeAddress::parse("[::1]:7700", PageOrigin::Plain).expect("a valid address");
+        let challenge = Challenge { cluster: Some("a'; $(b)\n".to_owned()), ..Challenge::default() };
+        let expected = r"rumormill dashboard --no-open --url 'http://[::1]:7700' --cluster='a'\''; $(b)'";
+        assert_eq!(link(&address, &challenge).as_deref(), Some(expected));
+        assert_eq!(token(&Challenge::default()), "rumormill token --role admin --for 12h");
+    }
+}

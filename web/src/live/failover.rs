@@ -1,0 +1,83 @@
+//! Automatic changes of the connected node. Live returns to the previous node if it cannot connect to a chosen
+//! one, and fails over if the connected node is unresponsive. [`super::dial::failover`] decides when.
+
+use super::component::Live;
+use super::dial::address::NodeAddress;
+use super::dial::connection::Phase;
+use super::dial::{credentials, parse_address};
+use super::model::state::View;
+use super::session::clock_ms;
+use crate::browser::page;
+use rumormill_api::Protection;
+use rumormill_core::{NodeId, Status};
+use yew::prelude::*;
+
+/// Maximum time for which the failover notice is shown, in microseconds.
+const NOTICE_US: u64 = 15_000_000;
+
+impl Live {
+    /// Returns the members that the dashboard can connect to, each with the address that worked before, or
+    /// else its advertised address. While disconnected, members marked as down are appended, because the
+    /// connected node may have been the partitioned one.
+    pub(super) fn candidates(&self, view: &View) -> Vec<(NodeId, String)> {
+        let down = view.members().filter(|member| member.status == Status::Down && !view.is_current());
+        let members = view.members().filter(|member| member.status.is_active()).chain(down);
+        let address = |advertised: &String| self.reached.get(advertised).unwrap_or(advertised).clone();
+        members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
+    }
+
+    /// Returns to the previous node if connecting to the chosen one has failed. If the chosen node only needs a
+    /// credential, the user can sign in there instead.
+    pub(super) fn return_after_failed_switch(&mut self, ctx: &Context<Self>) {
+        let connection = self.session.connection();
+        if connection.is_live() || connection.challenge().is_some() {
+            self.previous_address = None;
+        } else if let Some((failure, chosen)) = connection.failure().zip(connection.address())
+            && let Some(previous) = self.previous_address.take()
+        {
+            self.error = Some(("Cannot switch nodes", format!("{}: {}.", chosen.label(), failure.title())));
+            self.reached.retain(|_, address| *address != chosen.label());
+            self.connect_to(&previous, false, ctx);
+        }
+    }
+
+    /// Fails over to another member if the connected node is unresponsive.
+    pub(super) fn fail_over(&mut self, ctx: &Context<Self>) {
+        let (connection, now_ms) = (self.session.connection(), clock_ms());
+        let (view, late_ms) = (self.session.model.borrow(), connection.late_ms(now_ms));
+        let Some(status) = view.status.as_ref().filter(|_| *connection.phase() != Phase::Idle) else {
+            return;
+        };
+        if connection.is_live() && late_ms.is_none() {
+            if let Some((advertised, address)) =
+                status.address.clone().zip(connection.address().map(NodeAddress::label))
+            {
+                self.reached.retain(|_, other| *other != address);
+                self.reached.insert(advertised, address);
+            }
+            if let Some(lost) = self.failover.on_message(&status.node) {
+                (self.failed_over, self.is_dirty) = (Some((lost, view.updated_us())), true);
+            }
+            // Hide the notice once the lost node has reported to the new node, or when the notice expires.
+            let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
+            self.failed_over.take_if(|(lost, since_us)| {
+                reported_us(lost) > Some(*since_us) || view.updated_us() > *since_us + NOTICE_US
+            });
+            return;
+        }
+        let mut candidates = self.candidates(&view);
+        let has_credential = |address: NodeAddress| credentials::get(&address.observe_url()).is_some();
+        candidates.retain(|(_, address)| {
+            parse_address(address)
+                .is_ok_and(|address| status.protection != Protection::Key || has_credential(address))
+        });
+        let ids = candidates.iter().map(|(id, _)| id);
+        let next = self.failover.on_timeout(&status.node, ids, late_ms.unwrap_or_default(), now_ms);
+        let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());
+        drop(view);
+        // Do not replace an address that the user is typing.
+        if let Some(address) = address.filter(|_| !page::has_focus(super::panel::connect::ADDRESS_ID)) {
+            self.connect_to(&address, false, ctx);
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! The canvas component for all graphical views of the members. The canvas is a single tab stop, and contains
+//! a list of the members for screen readers. It is repainted on an animation frame only if something has
+//! changed or is moving.
+
+use super::input::{self, PULSE_MS};
+use super::symbols::{self, Fill};
+use crate::browser::time::{Frames, now_ms};
+use crate::browser::{Listener, canvas::place_of, page};
+use crate::draw::nodes::WriteState;
+use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
+use crate::live::model::flash::{Flash, TRAVEL_MS};
+use crate::live::model::members::MemberRow;
+use crate::live::model::state::View;
+use crate::live::model::zones;
+use crate::live::msg;
+use crate::live::screen::Screen;
+use rumormill_core::NodeId;
+use std::rc::Rc;
+use yew::prelude::*;
+
+/// Maximum distance from a member at which a click or tap selects it, in pixels. It allows for the width of
+/// a finger.
+const REACH_PX: f32 = 14.0;
+
+/// Maximum number of messages that are animated concurrently. More would obscure the graph.
+const FLASHES_MAX: usize = 400;
+
+#[derive(Clone, Debug, PartialEq, Properties)]
+pub(in crate::live) struct GraphProps {
+    pub screen: Rc<Screen>,
+    pub view: ViewKind,
+}
+
+#[derive(Debug)]
+pub(in crate::live) enum Msg {
+    Frame,
+    ReducedMotion(bool),
+    Hover(PointerEvent),
+    Click(PointerEvent),
+    Key(KeyboardEvent),
+}
+
+#[derive(Debug, Default)]
+pub(in crate::live) struct Graph {
+    painter: Painter,
+    figure: Figure,
+    fills: Vec<Fill>,
+    connections: Vec<(u32, u32)>,
+    /// The member under the pointer or the keyboard cursor. Its connections are highlighted.
+    selected: Option<NodeId>,
+    flashes: Vec<Flash>,
+    is_still: bool,
+    /// Whether anything other than the time has changed since the last paint.
+    is_changed: bool,
+    /// The number of messages in the last paint.
+    painted: usize,
+    frames: Option<Frames>,
+    _motion: Option<Listener>,
+}
+
+impl Component for Graph {
+    type Message = Msg;
+    type Properties = GraphProps;
+
+    fn create(ctx: &Context<Self>) -> Self {
+        let on_motion = ctx.link().callback(Msg::ReducedMotion);
+        let _motion = page::on_media_change(page::REDUCED_MOTION, move |is_still| on_motion.emit(is_still));
+        let selected = ctx.props().screen.link.member.clone();
+        let mut graph =
+            Self { is_still: page::matches(page::REDUCED_MOTION), selected, _motion, ..Self::default() };
+        graph.read_model(ctx.props());
+        graph
+    }
+
+    fn changed(&mut self, ctx: &Context<Self>, _old: &GraphProps) -> bool {
+        self.read_model(ctx.props());
+        true
+    }
+
+    fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
+        let screen = &ctx.props().screen;
+        let hit = |event: &PointerEvent| {
+            let (x, y) = place_of(event);
+            self.figure.layout.hit(Point::new(x, y), REACH_PX)
+        };
+        let (selected, opens) = match message {
+            Msg::Frame => {
+                self.paint(ctx.props());
+                return false;
+            }
+            Msg::ReducedMotion(is_still) => {
+                (self.is_still, self.is_changed) = (is_still, true);
+                return false;
+            }
+            Msg::Hover(event) => (hit(&event), false),
+            Msg::Click(event) => (hit(&event), true),
+            Msg::Key(event) if event.key() == "Enter" => (self.selected_index(screen), true),
+            Msg::Key(event) => {
+                let (count, stride) = (screen.rows.len() as u32, self.figure.layout.stride());
+                let Some(selected) = step(&event.key(), self.selected_index(screen), count, stride) else {
+                    return false;
+                };
+                event.prevent_default();
+                (selected, false)
+            }
+        };
+        let selected = selected.and_then(|at| Some(screen.rows.get(at as usize)?.id.clone()));
+        if let Some(id) = selected.as_ref().filter(|_| opens) {
+            screen.on.emit(msg::Msg::Open(screen.link.to_member(id)));
+        }
+        let is_changed = std::mem::replace(&mut self.selected, selected) != self.selected;
+        self.is_changed |= is_changed;
+        is_changed
+    }
+
+    fn view(&self, ctx: &Context<Self>) -> Html {
+        let (GraphProps { screen, view }, link) = (ctx.props(), ctx.link());
+        let selected = self.selected_index(screen);
+        let data = match view {
+            ViewKind::Propagation => Some(["has the write", "no record"]),
+            _ => screen.link.key.is_some().then_some(["same version", "different or missing"]),
+        };
+        let lines = match view {
+            ViewKind::Ring => Some("connection"),
+            ViewKind::Tree => Some("forwards to"),
+            ViewKind::Propagation => Some("path of the write"),
+            _ => None,
+        };
+        html! {
+            <div class="live-graph">
+                <canvas ref={screen.canvas.clone()} tabindex="0" role="listbox" class={selected.map(|_| "is-pointing")}
+                    aria-label={format!("Nodes, view “{}”. The arrow keys select a node, and Enter opens it.", view.title())}
+                    aria-activedescendant={selected.map(|at| format!("live-graph-{at}"))}
+                    data-testid={format!("live-{}", view.as_str())} data-connections={self.connections.len().to_string()}
+                    onpointermove={link.callback(Msg::Hover)} onpointerup={link.callback(Msg::Click)} onkeydown={link.callback(Msg::Key)}>
+                    { for (0..).zip(&screen.rows).map(|(at, row)| html! {
+                        <div key={at} id={format!("live-graph-{at}")} role="option" aria-selected={(selected == Some(at)).to_string()}>
+                            { describe(row) }
+                        </div>
+                    }) }
+                </canvas>
+                <p class="live-graph-selection" aria-hidden="true">{ selected.map(|at| describe(&screen.rows[at as usize])) }</p>
+                { symbols::legend(&screen.rows, data, lines) }
+            </div>
+        }
+    }
+
+    fn rendered(&mut self, ctx: &Context<Self>, _first: bool) {
+        let screen = &ctx.props().screen;
+        self.painter.attach(&screen.canvas, None);
+        if screen.is_active != self.frames.is_some() {
+            let link = ctx.link().clone();
+            self.frames = screen.is_active.then(|| Frames::new(move |_| link.send_message(Msg::Frame)));
+        }
+    }
+}
+
+impl Graph {
+    fn selected_index(&self, screen: &Screen) -> Option<u32> {
+        input::index(&screen.rows, self.selected.as_ref()?)
+    }
+
+    fn read_model(&mut self, GraphProps { screen, view: kind }: &GraphProps) {
+        let view = screen.view();
+        let mut cluster = input::cluster(&view, &screen.rows);
+        if *kind == ViewKind::Zones {
+            cluster.zones = zones::groups(&view, &screen.rows);
+        }
+        self.connections.clone_from(&cluster.observer_links);
+        self.fills = screen.rows.iter().map(|row| fill(row, &view, *kind)).collect();
+        self.figure.update(*kind, cluster, self.painter.size());
+        self.is_changed = true;
+    }
+
+    fn paint(&mut self, props: &GraphProps) {
+        if self.painter.fit() {
+            self.read_model(props);
+        }
+        let (screen, now_ms) = (&props.screen, now_ms());
+        self.flashes.extend(screen.model.borrow_mut().flashes.drain(..));
+        self.flashes.retain(|flash| {
+            now_ms <= flash.departs_ms + TRAVEL_MS + if flash.is_payload { PULSE_MS } else { 0.0 }
+        });
+        self.flashes.drain(..self.flashes.len().saturating_sub(FLASHES_MAX));
+        let visible = self.flashes.iter().filter(|flash| flash.departs_ms <= now_ms).count();
+        let has_moved =
+            std::mem::replace(&mut self.painted, visible) != visible || (visible > 0 && !self.is_still);
+        if !std::mem::take(&mut self.is_changed) && !has_moved {
+            return;
+        }
+        let (layout, selected) = (&self.figure.layout, self.selected_index(screen));
+        let peer =
+            |&(a, b): &(u32, u32)| [(a, b), (b, a)].into_iter().find(|(end, _)| Some(*end) == selected);
+        let linked = self.connections.iter().filter_map(peer).map(|(_, peer)| peer).collect();
+        let [highlights, rings] = Scene { selected, linked, ..Scene::default() }.layers(&self.figure);
+        let members = layout
+            .nodes
+            .iter()
+            .zip(&screen.rows)
+            .zip(&self.fills)
+            .map(|((at, row), fill)| (*at, row.health, *fill));
+        let messages = input::messages(layout, &screen.rows, &self.flashes, self.is_still, now_ms);
+        let members = symbols::members(&members.collect::<Vec<_>>(), layout.node_radius);
+        self.painter
+            .paint([self.figure.layers(), highlights, messages, members, rings].concat(), screen.is_dark);
+    }
+}
+
+fn fill(row: &MemberRow, view: &View, kind: ViewKind) -> Fill {
+    if kind != ViewKind::Propagation {
+        return row.replica.map_or_else(|| Fill::by_health(row), Fill::from);
+    }
+    Fill::Data(match view.queries.propagation.as_ref().and_then(|it| it.responses.get(&row.id)) {
+        Some(Ok(arrival)) => arrival.is_some().into(),
+        _ => WriteState::Unknown,
+    })
+}
+
+/// Describes a member in one line.
+fn describe(row: &MemberRow) -> String {
+    let mut parts = vec![row.id.to_string(), row.health.as_str().to_owned()];
+    parts.extend(
+        row.replica
+            .map(|replica| replica.as_str().to_owned())
+            .or(row.health.is_up().then(|| row.sync.label())),
+    );
+    parts.extend((row.instances.total() > 0).then(|| row.instances.to_string()));
+    parts.extend(row.warning.clone());
+    parts.join(", ")
+}
+
+/// Returns the selection after a key press: `None` if the key has no effect, and `Some(None)` if it clears
+/// the selection. `stride` is the number of members per row.
+fn step(key: &str, selected: Option<u32>, count: u32, stride: u32) -> Option<Option<u32>> {
+    let last = count.checked_sub(1)?;
+    let to = match (key, selected) {
+        ("ArrowDown", Some(at)) if stride > 1 => (at + stride <= last).then_some(at + stride)?,
+        ("ArrowUp", Some(at)) if stride > 1 => at.checked_sub(stride)?,
+        ("ArrowRight" | "ArrowDown", Some(at)) if at < last => at + 1,
+        ("ArrowRight" | "ArrowDown", _) | ("Home", _) => 0,
+        ("ArrowLeft" | "ArrowUp", Some(at)) if at > 0 => at - 1,
+        ("ArrowLeft" | "ArrowUp", _) | ("End", _) => last,
+        ("Escape", Some(_)) => return Some(None),
+        _ => return None,
+    };
+    Some(Some(to))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arrow_keys_move_the_selection_and_escape_clears_it() {
+        assert_eq!(step("ArrowRight", None, 3, 1), Some(Some(0)));
+        assert_eq!(step("ArrowRight", Some(2), 3, 1), Some(Some(0)));
+        assert_eq!(step("ArrowLeft", Some(0), 3, 1), Some(Some(2)));
+        assert_eq!(step("End", None, 3, 1), Some(Some(2)));
+        assert_eq!(step("Escape", Some(1), 3, 1), Some(None));
+        assert_eq!(step("Escape", None, 3, 1), None);
+        assert_eq!(step("a", Some(1), 3, 1), None);
+        assert_eq!(step("Home", None, 0, 1), None);
+        let in_rows = |key, at| step(key, Some(at), 7, 3);
+        assert_eq!([in_rows("ArrowDown", 1), in_rows("ArrowUp", 4)], [Some(Some(4)), Some(Some(1))]);
+        assert_eq!(
+            [in_rows("ArrowDown", 5), in_rows("ArrowUp", 2)],
+            [None, None],
+            "the selection does not move past the first or last row"
+        );
+    }
+}

@@ -1,0 +1,114 @@
+//! Converts the members, their connections and their messages into the input of the shared drawing code. The
+//! member rows must be in natural order.
+
+use super::symbols::in_blue;
+use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
+use crate::draw::{broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes};
+use crate::format::natural_order;
+use crate::live::model::flash::{Flash, TRAVEL_MS};
+use crate::live::model::members::{Health, MemberRow};
+use crate::live::model::state::View;
+use crate::live::model::zones;
+use rumormill_core::{NodeId, sort::sort};
+
+/// Duration of the ring that marks the arrival of a write, in milliseconds.
+pub(super) const PULSE_MS: f64 = 700.0;
+
+/// Returns the broadcast tree of the connected node's strategy, if it can be computed from the member list.
+pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
+    BroadcastTree::of(&view.status.as_deref()?.tuning, zones::are_several(view))
+}
+
+pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
+    rows.binary_search_by(|row| natural_order(row.id.as_str(), id.as_str())).ok().map(|at| at as u32)
+}
+
+/// Describes the cluster for the layout, except for its zones.
+pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
+    let (observer, tree) =
+        (rows.iter().position(|row| row.is_self).map(|at| at as u32), tree_of_strategy(view));
+    // The engine orders members by the bytes of their names. If the tree depends on the writer, its root is the
+    // connected node. Members without an address come last.
+    let mut ring: Vec<u32> = view.members.keys().filter_map(|id| index(rows, id)).collect();
+    let root = ring
+        .iter()
+        .position(|at| Some(*at) == observer && matches!(tree, Some(BroadcastTree::FromFirst { .. })));
+    ring.rotate_left(root.unwrap_or_default());
+    let (nodes, clients): (Vec<u32>, Vec<u32>) =
+        ring.into_iter().partition(|at| rows[*at as usize].address.is_some());
+    let forwards = |at: u32| {
+        let row = &rows[at as usize];
+        row.address.is_some() && !matches!(row.health, Health::Down | Health::Left)
+    };
+    let parent = |(at, row): (u32, &MemberRow)| {
+        let propagation = view.queries.propagation.as_ref()?;
+        if row.id == propagation.write.0.node {
+            Some(at)
+        } else {
+            index(rows, propagation.arrival(&row.id)?.from.as_ref()?)
+        }
+    };
+    Cluster {
+        names: rows.iter().map(|row| row.id.as_str().to_owned()).collect(),
+        name_chars_max: 16,
+        observer,
+        observer_links: connections(view, rows),
+        tree,
+        tree_order: nodes.into_iter().chain(clients).map(|at| (at, forwards(at))).collect(),
+        parents: (0..).zip(rows).map(parent).collect(),
+        // The caption and legend are outside the canvas, so the layout can extend into the canvas margins.
+        spare_px: 26.0,
+        ..Cluster::default()
+    }
+}
+
+/// Returns each connection once: those of the connected node, and those that other members have reported.
+fn connections(view: &View, rows: &[MemberRow]) -> Vec<(u32, u32)> {
+    let own = rows.iter().position(|row| row.is_self).map(|at| at as u32);
+    let mut pairs: Vec<(u32, u32)> =
+        (0..).zip(rows).filter(|(_, row)| row.is_linked).filter_map(|(at, _)| Some((own?, at))).collect();
+    for (at, row) in (0..).zip(rows).filter(|(_, row)| !row.is_self) {
+        let report = view.queries.reports.get(&row.id).filter(|report| report.error.is_none());
+        let peers = report.iter().flat_map(|report| &report.peers).filter_map(|peer| index(rows, peer));
+        pairs.extend(peers.filter(|peer| Some(*peer) != own).map(|peer| (at, peer)));
+    }
+    pairs.retain(|(a, b)| a != b && [a, b].iter().all(|at| rows[**at as usize].health.is_up()));
+    pairs.iter_mut().for_each(|(a, b)| (*a, *b) = ((*a).min(*b), (*a).max(*b)));
+    sort(&mut pairs);
+    pairs.dedup();
+    pairs
+}
+
+/// Returns the layers for the messages that are in flight at `now_ms`, and for the writes that have just
+/// arrived. With `is_still`, for reduced motion, each stays at the midpoint of its animation.
+pub(super) fn messages(
+    layout: &Layout,
+    rows: &[MemberRow],
+    flashes: &[Flash],
+    is_still: bool,
+    now_ms: f64,
+) -> Vec<Layer> {
+    let (mut in_flight, mut pulses) = (Vec::new(), Vec::new());
+    for flash in flashes {
+        let ends = index(rows, &flash.from).zip(index(rows, &flash.to));
+        let Some((from, to)) = ends.and_then(|(from, to)| layout.line(from, to)) else { continue };
+        let progress = |start_ms: f64, span_ms: f64| {
+            let part = ((now_ms - start_ms) / span_ms) as f32;
+            (0.0..=1.0).contains(&part).then_some(if is_still { 0.5 } else { part })
+        };
+        if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {
+            in_flight.push(nodes::Message { from, to, part, is_payload: flash.is_payload, is_lost: false });
+        } else if let Some(part) =
+            progress(flash.departs_ms + TRAVEL_MS, PULSE_MS).filter(|_| flash.is_payload)
+        {
+            let circle = Shapes::Circles(layout.node_radius * (1.0 + 1.2 * part), vec![to]);
+            pulses.push(layer(Color::Band, 1.0 - part, Ink::Stroke(3.0), circle));
+        }
+    }
+    pulses.extend(in_blue(nodes::messages(in_flight.into_iter(), layout.node_radius, !is_still)));
+    pulses
+}
+
+#[cfg(test)]
+#[path = "input_tests.rs"]
+mod tests;

@@ -1,0 +1,5 @@
+//! The animated graph of the cluster.
+
+pub(super) mod canvas;
+pub(super) mod input;
+pub(super) mod symbols;

@@ -1,0 +1,315 @@
+//! Derives each member's health, and its sync state relative to the connected node. The results are recomputed
+//! from the view whenever they are displayed; nothing is stored.
+
+use crate::draw::nodes::State;
+use crate::format::{counted, natural_order};
+use crate::live::model::labels;
+use crate::live::model::queries::Details;
+use crate::live::model::replicas::Replica;
+use crate::live::model::services::Counts;
+use crate::live::model::state::{SeenMember, View};
+use crate::live::model::zones::zone;
+use rumormill_api::{CapacityLevel, MemberView};
+use rumormill_core::engine::SyncState;
+use rumormill_core::ordered::Map;
+use rumormill_core::{NodeId, Status, sort::sort_by};
+
+/// A member is shown as unresponsive after a response has been pending for this many milliseconds. A normal
+/// round trip is far shorter.
+const UNRESPONSIVE_FROM_MS: u64 = 1_000;
+
+/// Time that a write may take to reach a member before the member counts as behind, in microseconds (two
+/// gossip rounds at the default interval).
+pub const REPLICATION_US: u64 = 2_000_000;
+
+/// A member's health. The variants that need the most attention sort first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Health {
+    /// The member is marked as down.
+    Down,
+    /// The member failed a probe and has not refuted the suspicion yet.
+    Suspect,
+    /// The member is alive, but a response from it is overdue.
+    Unresponsive,
+    /// The member has started but has not joined yet.
+    Joining,
+    Alive,
+    /// The member is leaving or has left gracefully.
+    Left,
+}
+
+impl Health {
+    pub const ALL: [Self; 6] =
+        [Self::Down, Self::Suspect, Self::Unresponsive, Self::Joining, Self::Alive, Self::Left];
+
+    /// Derives a member's health from its status and from how long the connected node has been waiting for
+    /// its response.
+    pub fn of(status: Status, unanswered_ms: Option<u64>) -> Self {
+        match status {
+            Status::Down => Self::Down,
+            Status::Suspect => Self::Suspect,
+            Status::Leaving | Status::Left => Self::Left,
+            Status::Joining => Self::Joining,
+            Status::Alive if unanswered_ms >= Some(UNRESPONSIVE_FROM_MS) => Self::Unresponsive,
+            Status::Alive => Self::Alive,
+        }
+    }
+
+    pub fn as_str(self) -> &'static str {
+        ["down", "suspect", "unresponsive", "joining", "alive", "left"][self as usize]
+    }
+
+    /// Returns `true` if the member is running and not suspected.
+    pub fn is_up(self) -> bool {
+        matches!(self, Self::Unresponsive | Self::Joining | Self::Alive)
+    }
+}
+
+impl From<Health> for State {
+    fn from(health: Health) -> Self {
+        [Self::Down, Self::Suspect, Self::Silent, Self::Joining, Self::Alive, Self::Left][health as usize]
+    }
+}
+
+/// The writes that a member had seen at its last status report, compared with the connected node's. The
+/// variants that need the most attention sort first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SyncStatus {
+    /// The member's first sync ended without all data.
+    Incomplete,
+    /// The member's first sync is running.
+    Syncing,
+    /// The member had seen this many fewer writes than the connected node.
+    Behind(u64),
+    /// The member had seen this many more writes than the connected node.
+    Ahead(u64),
+    /// The member had seen as many writes as the connected node, but not the same ones.
+    Diverged,
+    /// The member has sent no report, or is not up.
+    Unknown,
+    /// The stores differ by no more than the writes of the last [`REPLICATION_US`].
+    Replicating,
+    /// The member had seen exactly the same writes as the connected node.
+    InSync,
+}
+
+impl SyncStatus {
+    pub fn is_in_sync(self) -> bool {
+        matches!(self, Self::Replicating | Self::InSync)
+    }
+
+    pub fn label(self) -> String {
+        let writes = |count: u64| counted(count as usize, "write", "writes");
+        match self {
+            Self::Incomplete => "incomplete".to_owned(),
+            Self::Syncing => "syncing".to_owned(),
+            Self::Behind(count) => format!("{} behind", writes(count)),
+            Self::Ahead(count) => format!("{} ahead", writes(count)),
+            Self::Diverged => "diverged".to_owned(),
+            Self::Unknown => "unknown".to_owned(),
+            Self::Replicating => "replicating".to_owned(),
+            Self::InSync => "in sync".to_owned(),
+        }
+    }
+}
+
+/// The displayed state of one member, used by both the tables and the graph.
+#[derive(Debug, Clone, PartialEq)]
+pub struct MemberRow {
+    pub id: NodeId,
+    /// Whether this member is the connected node.
+    pub is_self: bool,
+    pub health: Health,
+    pub address: Option<String>,
+    /// The member's SWIM incarnation number.
+    pub incarnation: u64,
+    /// Whether the connected node has a connection to the member.
+    pub is_linked: bool,
+    /// Time for which the connected node has been waiting for a response from the member, in milliseconds.
+    pub unanswered_ms: Option<u64>,
+    pub sync: SyncStatus,
+    /// The number of active members and the total number of members in this member's list.
+    pub peers: Option<(u32, u32)>,
+    /// Age of the member's last status report, in milliseconds.
+    pub report_age_ms: Option<u64>,
+    /// The member's copy of the selected key, or `None` if no key is selected.
+    pub replica: Option<Replica>,
+    pub instances: Counts,
+    /// The member's version, or an empty string if it has not responded to a query.
+    pub version: String,
+    pub uptime_ms: Option<u64>,
+    pub zone: String,
+    pub tags: String,
+    /// A problem with the member's disk or store capacity.
+    pub warning: Option<String>,
+}
+
+impl MemberRow {
+    /// Returns `true` if the member counts towards the size of the cluster. Members that have left do not, nor
+    /// do browser nodes that are down, because closing a tab is routine.
+    pub fn is_expected(&self) -> bool {
+        self.health.is_up() || (self.health != Health::Left && self.address.is_some())
+    }
+
+    pub fn needs_attention(&self) -> bool {
+        let is_failing =
+            self.instances.failing() > 0 || self.warning.is_some() || self.sync < SyncStatus::Unknown;
+        self.is_expected() && (self.health < Health::Joining || is_failing)
+    }
+
+    /// Returns the member's address without the usual `ws://` prefix and `/gossip` suffix.
+    pub fn host(&self) -> &str {
+        let address = self.address.as_deref().unwrap_or("browser node");
+        address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip")
+    }
+}
+
+/// Returns a row for each member, in the natural order of their names.
+pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
+    let mut instances: Map<&NodeId, Counts> = Map::new();
+    view.instances().iter().for_each(|instance| instances.or_default(&instance.node).add(instance));
+    let row = |member: &SeenMember| {
+        row(member, view, instances.get(&&member.view.id).copied().unwrap_or_default(), now_ms)
+    };
+    let mut rows: Vec<_> = view.members.values().map(row).collect();
+    sort_by(&mut rows, |a, b| natural_order(a.id.as_str(), b.id.as_str()));
+    rows
+}
+
+fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> MemberRow {
+    let (seen, clock_us) = (&member.view, view.node_clock_us(now_ms));
+    // Extrapolate the waiting time between updates, but only while the dashboard is connected.
+    let unanswered_ms = seen.unanswered_ms.map(|waited_ms| match view.is_current() {
+        true => waited_ms + clock_us.saturating_sub(member.updated_us) / 1_000,
+        false => waited_ms,
+    });
+    let own = view.status.as_ref().filter(|_| seen.is_self);
+    let health = Health::of(own.map_or(seen.status, |own| own.status), unanswered_ms);
+    let report = view.queries.reports.get(&seen.id);
+    let details =
+        report.and_then(|report| report.details.as_ref()).filter(|it| it.generation == seen.generation);
+    let running = details.filter(|_| health.is_up());
+    MemberRow {
+        id: seen.id.clone(),
+        is_self: seen.is_self,
+        health,
+        address: seen.address.clone(),
+        incarnation: seen.incarnation.0,
+        is_linked: seen.linked,
+        unanswered_ms,
+        sync: match running.and_then(|details| details.sync.as_ref()).map(|sync| sync.state) {
+            _ if !health.is_up() => SyncStatus::Unknown,
+            Some(SyncState::Incomplete) => SyncStatus::Incomplete,
+            Some(SyncState::Syncing) => SyncStatus::Syncing,
+            _ => sync_status(seen, view),
+        },
+        peers: match own {
+            Some(own) => {
+                let active = own.members.iter().filter(|(status, _)| status.is_active());
+                Some((active.map(|(_, count)| count).sum(), own.members.values().sum()))
+            }
+            None => seen.report.as_ref().map(|report| (report.active, report.known)),
+        },
+        report_age_ms: seen.report.as_ref().map(|report| clock_us.saturating_sub(report.at_us) / 1_000),
+        replica: view.queries.replicas.as_ref().map(|replicas| replicas.of(view, seen)),
+        instances,
+        version: own.map(|own| &own.version).or(details.map(|it| &it.version)).cloned().unwrap_or_default(),
+        uptime_ms: own
+            .map(|own| own.uptime_ms)
+            .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
+        zone: zone(seen, view).to_owned(),
+        tags: labels::tags(&seen.tags),
+        warning: running.and_then(warning),
+    }
+}
+
+fn warning(details: &Details) -> Option<String> {
+    let disk = details.disk.as_ref().and_then(|disk| disk.refused.as_ref());
+    let capacity = details.capacity.as_ref().filter(|capacity| capacity.level != CapacityLevel::Ok);
+    disk.map(|error| format!("Disk write failed: {error}"))
+        .or_else(|| capacity.map(|capacity| format!("Store is {}% full", capacity.used_percent)))
+}
+
+fn sync_status(member: &MemberView, view: &View) -> SyncStatus {
+    if member.is_self || view.has_same_writes(member) {
+        return SyncStatus::InSync;
+    }
+    // A node hides its hash from a scoped token.
+    let own = view.status.as_ref().map(|status| &status.store).filter(|store| !store.hash.is_empty());
+    let (Some(report), Some(own)) = (&member.report, own) else { return SyncStatus::Unknown };
+    let settled = view.writes_at(report.at_us.saturating_sub(REPLICATION_US));
+    match report.version {
+        writes if writes < settled => SyncStatus::Behind(own.version.saturating_sub(writes)),
+        _ if settled != own.version => SyncStatus::Replicating,
+        writes if writes > own.version => SyncStatus::Ahead(writes - own.version),
+        _ => SyncStatus::Diverged,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{member, own, reported, snapshot, status, update};
+
+    const SECOND_US: u64 = 1_000_000;
+
+    fn view(members: Vec<MemberView>) -> View {
+        let mut view = View::default();
+        view.apply(snapshot(10 * SECOND_US, status("a", 5), members), 1_000);
+        view
+    }
+
+    #[test]
+    fn rows_are_in_natural_order() {
+        let rows = rows(&view(["n10", "n2", "n1"].map(|name| member(name, Status::Alive)).into()), 1_000);
+        assert!(rows.iter().map(|row| row.id.as_str()).eq(["n1", "n2", "n10"]));
+    }
+
+    #[test]
+    fn reports_are_compared_with_the_connected_nodes_store() {
+        let mut diverged = reported("e", 5, 11 * SECOND_US);
+        diverged.report.iter_mut().for_each(|report| report.store = "other".into());
+        let at_us = 11 * SECOND_US;
+        let members = vec![
+            own("a"),
+            reported("b", 5, at_us),
+            reported("c", 3, at_us),
+            reported("d", 6, at_us),
+            diverged,
+            member("f", Status::Alive),
+        ];
+        let labels: Vec<_> = rows(&view(members), 1_000).iter().map(|row| row.sync.label()).collect();
+        assert_eq!(labels, ["in sync", "in sync", "2 writes behind", "1 write ahead", "diverged", "unknown"]);
+    }
+
+    #[test]
+    fn continuous_writes_neither_hide_nor_fake_a_lag() {
+        let mut view = view(vec![own("a")]);
+        for second in 11..=20 {
+            let at_us = second * SECOND_US;
+            let members = vec![reported("b", second * 10 - 3, at_us - 1), reported("stuck", 5, at_us - 1)];
+            view.apply(update(at_us, status("a", second * 10), members), 1_000);
+        }
+        let states: Vec<_> = rows(&view, 1_000).iter().map(|row| row.sync).collect();
+        assert_eq!(states, [SyncStatus::InSync, SyncStatus::Replicating, SyncStatus::Behind(195)]);
+    }
+
+    #[test]
+    fn waiting_time_grows_only_while_connected_and_report_age_always() {
+        let waiting = MemberView { unanswered_ms: Some(400), ..reported("b", 5, 9_500_000) };
+        let mut view = view(vec![own("a"), waiting]);
+        let at = |view: &View, now_ms| {
+            let row = rows(view, now_ms).remove(1);
+            (row.health, row.unanswered_ms, row.report_age_ms)
+        };
+        assert_eq!(at(&view, 1_000).0, Health::Alive);
+        assert_eq!(at(&view, 1_700), (Health::Unresponsive, Some(1_100), Some(1_200)));
+        view.interrupt();
+        assert_eq!(at(&view, 9_000), (Health::Alive, Some(400), Some(8_500)));
+    }
+
+    #[test]
+    fn connected_nodes_member_counts_come_from_its_status() {
+        assert_eq!(rows(&view(vec![own("a")]), 1_000)[0].peers, Some((3, 3)));
+    }
+}

@@ -1,0 +1,138 @@
+//! The path and the timing of one write, as the members report them.
+//!
+//! A write is identified by its writer and sequence number, and each member records when it applied which
+//! writes. Nothing is inferred: a member without a record is shown as such.
+
+use crate::live::model::flash::{Flash, TRAVEL_MS};
+use rumormill_api::ArrivalView;
+use rumormill_core::ordered::Map;
+use rumormill_core::{NodeId, Writer};
+
+/// Time for which a member without a record of the write is polled, in milliseconds.
+const POLLED_FOR_MS: u64 = 60_000;
+
+/// When and from where a member received the write.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arrival {
+    /// The time on the connected node's clock, in microseconds.
+    pub at_us: u64,
+    /// Maximum error of the clock comparison, in microseconds.
+    pub error_us: u64,
+    /// The peer that sent the write. `None` on the writer, and if the write was loaded from disk.
+    pub from: Option<NodeId>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Propagation {
+    pub key: String,
+    /// The writer and the sequence number.
+    pub write: (Writer, u32),
+    /// Time at which the dashboard began to track the write, in milliseconds on the browser's clock.
+    pub since_ms: u64,
+    /// Each member's response: its arrival, `None` if it has no record of the write, or an error.
+    pub responses: Map<NodeId, Result<Option<Arrival>, String>>,
+    /// The time at which the animation reaches each member. `None` if the write is too old to animate.
+    animated: Option<Map<NodeId, f64>>,
+}
+
+impl Propagation {
+    /// Starts to track a write. Its hops are animated if it `is_recent`.
+    pub fn new(key: String, write: (Writer, u32), is_recent: bool, now_ms: u64) -> Self {
+        let animated = is_recent.then(|| Map::from_iter([(write.0.node.clone(), now_ms as f64)]));
+        Self { key, write, since_ms: now_ms, responses: Map::new(), animated }
+    }
+
+    /// Returns `true` if `member` should be queried.
+    pub fn is_due(&self, member: &NodeId, now_ms: u64) -> bool {
+        self.arrival(member).is_none() && now_ms.saturating_sub(self.since_ms) < POLLED_FOR_MS
+    }
+
+    pub fn record(&mut self, member: NodeId, response: Result<ArrivalView, String>) {
+        let arrival = response.map(|ArrivalView { at_us, from, ahead_us, within_us }| {
+            // An offset within the measurement error could place the arrival before the write.
+            let ahead_us =
+                ahead_us.filter(|ahead_us| ahead_us.unsigned_abs() > within_us).unwrap_or_default();
+            Some(Arrival {
+                at_us: at_us?.saturating_add_signed(ahead_us.saturating_neg()),
+                error_us: within_us,
+                from,
+            })
+        });
+        self.responses.insert(member, arrival);
+    }
+
+    pub fn arrival(&self, member: &NodeId) -> Option<&Arrival> {
+        self.responses.get(member)?.as_ref().ok()?.as_ref()
+    }
+
+    /// Returns the time from the write to its arrival on `member`, and the maximum error, in microseconds.
+    pub fn delay_us(&self, member: &NodeId) -> Option<(u64, u64)> {
+        let (written, arrived) = (self.arrival(&self.write.0.node)?, self.arrival(member)?);
+        Some((arrived.at_us.saturating_sub(written.at_us), written.error_us + arrived.error_us))
+    }
+
+    /// Returns the hops that have become known since the last call, each timed to follow the hop to its sender.
+    /// Hops to or from `connected` are omitted, because that node's own messages are already animated.
+    pub fn take_hops(&mut self, connected: &NodeId, now_ms: u64) -> Vec<Flash> {
+        let (Some(animated), mut hops) = (&mut self.animated, Vec::new()) else { return Vec::new() };
+        let is_waiting =
+            |animated: &Map<NodeId, f64>, (to, response): (&NodeId, &Result<Option<Arrival>, String>)| {
+                let from =
+                    response.as_ref().ok()?.as_ref()?.from.clone().filter(|_| !animated.contains_key(to))?;
+                let departs_ms = animated.get(&from)?.max(now_ms as f64);
+                Some(Flash { from, to: to.clone(), is_payload: true, departs_ms })
+            };
+        while let Some(hop) = self.responses.iter().find_map(|response| is_waiting(animated, response)) {
+            animated.insert(hop.to.clone(), hop.departs_ms + TRAVEL_MS);
+            hops.extend((hop.from != *connected && hop.to != *connected).then_some(hop));
+        }
+        hops
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{id, writer};
+
+    fn arrived(at_us: u64, from: Option<&str>, ahead_us: i64) -> Result<ArrivalView, String> {
+        Ok(ArrivalView { at_us: Some(at_us), from: from.map(id), ahead_us: Some(ahead_us), within_us: 10 })
+    }
+
+    #[test]
+    fn delay_corrects_only_a_measurable_clock_offset() {
+        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), false, 0);
+        propagation.record(id("b"), arrived(6_500, Some("a"), 5_000));
+        propagation.record(id("c"), arrived(1_200, Some("a"), 9));
+        assert_eq!(propagation.delay_us(&id("b")), None, "the writer has not responded");
+        propagation.record(id("a"), arrived(1_000, None, 0));
+        assert_eq!(
+            ["b", "c"].map(|name| propagation.delay_us(&id(name))),
+            [Some((500, 20)), Some((200, 20))]
+        );
+    }
+
+    #[test]
+    fn member_without_the_write_is_polled_for_a_limited_time() {
+        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), false, 0);
+        propagation.record(id("a"), arrived(1, None, 0));
+        propagation
+            .record(id("b"), Ok(ArrivalView { at_us: None, from: None, ahead_us: None, within_us: 0 }));
+        let due = [("a", 1), ("b", 1), ("b", POLLED_FOR_MS)]
+            .map(|(name, now_ms)| propagation.is_due(&id(name), now_ms));
+        assert_eq!(due, [false, true, false]);
+    }
+
+    #[test]
+    fn hops_are_animated_once_and_in_path_order() {
+        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), true, 0);
+        propagation.record(id("b"), arrived(3, Some("c"), 0));
+        assert_eq!(propagation.take_hops(&id("d"), 0), [], "the hop to the sender is not known yet");
+        propagation.record(id("c"), arrived(2, Some("a"), 0));
+        propagation.record(id("d"), arrived(2, Some("a"), 0));
+        let hops: Vec<_> =
+            propagation.take_hops(&id("d"), 100).into_iter().map(|hop| (hop.to, hop.departs_ms)).collect();
+        assert_eq!(hops, [(id("c"), 100.0), (id("b"), 100.0 + TRAVEL_MS)]);
+        assert_eq!(propagation.take_hops(&id("d"), 200), []);
+    }
+}

@@ -1,0 +1,374 @@
+//! Queries to the members, sent through the connected node. This module schedules the requests and stores the
+//! responses. It reads no clock and performs no I/O.
+
+use crate::live::model::events::EventLog;
+use crate::live::model::incident_log::{IncidentLog, Source};
+use crate::live::model::lost_writes::LostWrites;
+use crate::live::model::propagation::Propagation;
+use crate::live::model::replay::Gathering;
+use crate::live::model::replicas::Replicas;
+use crate::live::model::state::View;
+use rumormill_api::exact::{Command, Json, Reply, Request};
+use rumormill_api::{
+    ArrivalRequest, CapacityView, DiskView, FactList, IncidentList, InstanceList, InstanceView, MemberView,
+    PeerQuery, SeenView, SyncView,
+};
+use rumormill_core::ordered::{Map, Set};
+use rumormill_core::{Generation, NodeId, Status, Writer};
+use serde::Deserialize;
+use serde_json::Value;
+
+/// Query IDs start above this value, so that their responses cannot be confused with responses to writes.
+pub const IDS_FROM: u64 = 1 << 40;
+
+/// Polling interval for data of the connected node, in milliseconds.
+const FAST_MS: u64 = 1_000;
+
+/// Minimum polling interval for each member's status and member list, in milliseconds.
+const REPORT_MS: u64 = 2_000;
+
+/// Polling interval for data that rarely changes, in milliseconds.
+const SLOW_MS: u64 = 30_000;
+
+/// Time after which an unanswered query is retried, in milliseconds. It exceeds the node's own query timeout.
+const TIMEOUT_MS: u64 = 6_000;
+
+/// A query that goes to every member is repeated no sooner than this many milliseconds per member. Its load on
+/// the connected node therefore does not grow with the cluster.
+const PER_MEMBER_MS: u64 = 150;
+
+/// Maximum number of pending polls. The node allows 64 per dashboard, and the user's requests need the rest.
+const PENDING_MAX: usize = 16;
+
+/// Maximum age of a write whose propagation is animated, in microseconds.
+const ANIMATED_FOR_US: u64 = 5_000_000;
+
+/// The data that the visible tab displays, and that must therefore be queried.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Demand<'a> {
+    /// Whether to query each member's status and member list.
+    pub reports: bool,
+    /// Whether to query the propagation of the latest write to `key`, or to any key.
+    pub propagation: bool,
+    /// The key whose versions are queried.
+    pub key: Option<&'a str>,
+}
+
+/// The fields of a member's status that the dashboard displays.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+pub struct Details {
+    pub generation: Generation,
+    pub version: String,
+    pub uptime_ms: u64,
+    pub sync: Option<SyncView>,
+    pub capacity: Option<CapacityView>,
+    pub disk: Option<DiskView>,
+}
+
+/// One member's view of the cluster and of itself.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Report {
+    /// The status of each member, according to the queried member.
+    pub statuses: Map<NodeId, Status>,
+    /// The peers to which the queried member has a connection.
+    pub peers: Set<NodeId>,
+    /// `None` if the connected node is older than version 0.2.0.
+    pub details: Option<Details>,
+    /// Time at which the response arrived, in milliseconds on the browser's clock.
+    pub at_ms: u64,
+    /// The error of the latest query, if it failed.
+    pub error: Option<String>,
+}
+
+/// A request to send to the connected node.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Outgoing {
+    Command(Request),
+    Arrival(ArrivalRequest),
+}
+
+/// Identifies a query, so that it can be rate-limited and its response can be dispatched.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Query {
+    Instances,
+    Config,
+    ZoneTag,
+    /// The connected node's trace records after a time.
+    Events(u64),
+    /// The connected node's facts after a time.
+    Facts(u64),
+    /// The number of a writer's writes that the connected node has received.
+    Received(Writer),
+    Incidents(Source, NodeId),
+    Report(NodeId),
+    Versions(NodeId),
+    Arrival(NodeId),
+    Trace(NodeId),
+    Configure(NodeId),
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Queries {
+    pub reports: Map<NodeId, Report>,
+    /// The instances of all members as the connected node sees them, or `None` before the first response.
+    pub instances: Option<Vec<InstanceView>>,
+    /// The current values of the connected node's settings that can change at run time.
+    pub config: Option<serde_json::Map<String, Value>>,
+    /// Each member's result for the latest configuration change, or `None` while its response is pending.
+    pub configured: Map<NodeId, Option<Result<(), String>>>,
+    pub propagation: Option<Propagation>,
+    pub replicas: Option<Replicas>,
+    /// The members' traces, while they are being collected for a recording.
+    pub recording: Option<Gathering>,
+    /// Name of the member tag that the connected node uses to assign zones.
+    pub zone_tag: Option<String>,
+    pub incidents: IncidentLog,
+    pub lost_writes: LostWrites,
+    /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
+    pub backfill_after_us: Option<u64>,
+    pending: Map<u64, Query>,
+    sent_ms: Map<Query, u64>,
+    next_id: u64,
+}
+
+impl Queries {
+    /// Returns the state that remains valid after a switch to another node of the same cluster.
+    pub fn for_another_node(self) -> Self {
+        Self {
+            lost_writes: self.lost_writes,
+            incidents: self.incidents.for_another_node(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the queries that are due at `now_ms`.
+    pub fn due(&mut self, view: &View, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
+        let Some(own) = view.node() else { return Vec::new() };
+        let members: Vec<&MemberView> = view.queryable().collect();
+        let sweep_ms = members.len() as u64 * PER_MEMBER_MS;
+        self.select(view, demand, sweep_ms.max(REPORT_MS), now_ms);
+        let mut due = Vec::new();
+        if let Some(after_us) = self.backfill_after_us.take() {
+            due.push((Query::Events(after_us), 0));
+            due.extend(view.has_facts().then_some((Query::Facts(after_us), 0)));
+        }
+        // The instance list can be large, and is always sent whole.
+        let instances_ms = FAST_MS.max(self.instances.as_ref().map_or(0, Vec::len) as u64);
+        due.extend([(Query::Instances, instances_ms), (Query::ZoneTag, SLOW_MS)]);
+        due.push((Query::Incidents(Source::Connected, own.clone()), FAST_MS));
+        let mut others: Vec<_> = members.iter().filter(|member| !member.is_self).collect();
+        rumormill_core::sort::sort_by(&mut others, |a, b| a.generation.cmp(&b.generation));
+        let oldest = [Source::Oldest, Source::SecondOldest].into_iter().zip(&others);
+        due.extend(oldest.map(|(source, member)| (Query::Incidents(source, member.id.clone()), TIMEOUT_MS)));
+        due.extend(self.lost_writes.former().map(|writer| (Query::Received(writer.clone()), FAST_MS)));
+        // Updates do not report purged members, but the node's member list reveals them.
+        due.extend((view.known() < view.members.len()).then(|| (Query::Report(own.clone()), REPORT_MS)));
+        let is_awaited = |id: &NodeId| {
+            demand.propagation && self.propagation.as_ref().is_some_and(|it| it.is_due(id, now_ms))
+        };
+        let ids = || members.iter().map(|member| member.id.clone());
+        due.extend(ids().filter(is_awaited).map(|id| (Query::Arrival(id), sweep_ms.max(FAST_MS))));
+        let versions = others.iter().filter(|_| self.replicas.is_some());
+        due.extend(versions.map(|member| (Query::Versions(member.id.clone()), sweep_ms.max(FAST_MS))));
+        due.extend(ids().filter(|_| demand.reports).map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
+
+        self.pending.retain(|_, query| {
+            self.sent_ms.get(query).is_some_and(|sent_ms| now_ms < sent_ms + TIMEOUT_MS)
+                || matches!(query, Query::Configure(_))
+        });
+        let mut requests = Vec::new();
+        for (query, interval_ms) in due {
+            let is_due = self.sent_ms.get(&query).is_none_or(|sent_ms| now_ms >= sent_ms + interval_ms);
+            if is_due
+                && self.pending.len() < PENDING_MAX
+                && self.pending.values().all(|pending| *pending != query)
+            {
+                requests.extend(self.request(query, own, now_ms));
+            }
+        }
+        requests
+    }
+
+    /// Updates the key whose versions are queried, and the write whose propagation is queried. A write is
+    /// tracked for at least `hold_ms`, so that a busy cluster does not restart the queries continuously.
+    fn select(&mut self, view: &View, demand: Demand<'_>, hold_ms: u64, now_ms: u64) {
+        let is_other_key = self.replicas.as_ref().map(|replicas| replicas.key.as_str()) != demand.key;
+        if is_other_key {
+            self.replicas = demand.key.map(|key| Replicas::new(key.to_owned()));
+            self.abandon(&|query| matches!(query, Query::Versions(_)));
+        }
+        let change = view.events.latest_change(demand.key);
+        let (write, tracked) = (change.and_then(|row| row.write.as_ref()), self.propagation.as_ref());
+        let is_held = !is_other_key && tracked.is_some_and(|it| now_ms < it.since_ms + hold_ms);
+        if !is_held && write != tracked.map(|it| &it.write) {
+            self.propagation = change.zip(write).map(|(row, write)| {
+                let is_recent = view.node_clock_us(now_ms) < row.at_us + ANIMATED_FOR_US;
+                Propagation::new(row.subject.clone(), write.clone(), is_recent, now_ms)
+            });
+            self.abandon(&|query| matches!(query, Query::Arrival(_)));
+        }
+    }
+
+    /// Ignores the responses to some queries, and allows them to be sent again immediately.
+    fn abandon(&mut self, is_obsolete: &dyn Fn(&Query) -> bool) {
+        self.pending.retain(|_, query| !is_obsolete(query));
+        self.sent_ms.retain(|query, _| !is_obsolete(query));
+    }
+
+    /// Builds a query for the connected node's configuration, and clears the results of the previous
+    /// configuration change.
+    pub fn request_config(&mut self, own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
+        self.configured.clear();
+        self.request(Query::Config, own, now_ms).into_iter().collect()
+    }
+
+    /// Builds the requests that apply configuration `changes` to each of `members`.
+    pub fn configure(
+        &mut self,
+        members: Vec<NodeId>,
+        changes: &serde_json::Map<String, Value>,
+        now_ms: u64,
+    ) -> Vec<Outgoing> {
+        self.configured = members.iter().map(|member| (member.clone(), None)).collect();
+        let request = |at: NodeId| {
+            let id = self.register(Query::Configure(at.clone()), now_ms);
+            Outgoing::Command(Request { id, command: Command::Configure { at, changes: changes.clone() } })
+        };
+        members.into_iter().map(request).collect()
+    }
+
+    /// Builds a query for the full trace of each of `members`.
+    pub fn request_traces(&mut self, members: &[NodeId], own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
+        self.recording = Some(Gathering::new(members.iter().cloned(), now_ms));
+        members.iter().filter_map(|member| self.request(Query::Trace(member.clone()), own, now_ms)).collect()
+    }
+
+    /// Applies the response to a query. See [`EventLog::add_records`] for `has_facts`.
+    pub fn on_reply(&mut self, id: u64, reply: Reply, events: &mut EventLog, has_facts: bool, now_ms: u64) {
+        let Some(query) = self.pending.remove(&id) else { return };
+        let value = match reply {
+            Reply::Shown(value) => Ok(value),
+            Reply::Refused(why) => Err(why),
+            Reply::Done(_) | Reply::Gone { .. } => Err("unexpected response".to_owned()),
+        };
+        match query {
+            Query::Instances => {
+                self.instances =
+                    parse::<InstanceList>(value).ok().map(|list| list.instances).or(self.instances.take())
+            }
+            Query::Config => self.config = parse(value).ok(),
+            Query::ZoneTag => self.zone_tag = parse(value).ok().or(self.zone_tag.take()),
+            Query::Events(_) => events.add_records(parse(value).unwrap_or_default(), has_facts),
+            Query::Facts(_) => {
+                events.add_facts(&parse::<WithFacts>(value).map(|it| it.facts.records).unwrap_or_default())
+            }
+            Query::Received(writer) => {
+                if let Ok(SeenView { writes }) = parse(value) {
+                    self.lost_writes.on_received(&writer, writes, now_ms);
+                }
+            }
+            Query::Incidents(source, member) => {
+                if let Ok(IncidentList { incidents }) = parse(value) {
+                    self.incidents.record(source, member, incidents);
+                }
+            }
+            Query::Report(member) => self.on_report(member, parse(value), now_ms),
+            Query::Versions(member) => {
+                if let Some(replicas) = &mut self.replicas {
+                    replicas.record(member, parse(value).ok(), now_ms);
+                }
+            }
+            Query::Arrival(member) => {
+                if let Some(propagation) = &mut self.propagation {
+                    propagation.record(member, parse(value));
+                }
+            }
+            Query::Trace(member) => {
+                if let Some(recording) = &mut self.recording {
+                    recording.take(member, parse(value));
+                }
+            }
+            Query::Configure(member) => drop(self.configured.insert(member, Some(value.map(drop)))),
+        }
+    }
+
+    /// Abandons all pending queries, because the connection to the node has ended.
+    pub fn interrupt(&mut self) {
+        self.abandon(&|_| true);
+        self.recording = None;
+        for result in self.configured.values_mut().filter(|result| result.is_none()) {
+            *result =
+                Some(Err("the connection was lost; the change may or may not have been applied".to_owned()));
+        }
+    }
+
+    fn request(&mut self, query: Query, own: &NodeId, now_ms: u64) -> Option<Outgoing> {
+        let id = self.register(query.clone(), now_ms);
+        let (at, query) = match query {
+            Query::Instances => (own.clone(), PeerQuery::Services),
+            Query::Config => (own.clone(), PeerQuery::Config),
+            Query::ZoneTag => (own.clone(), PeerQuery::ZoneTag),
+            Query::Events(after_us) => (own.clone(), PeerQuery::Trace { after_us }),
+            Query::Facts(after_us) => (own.clone(), PeerQuery::Recent { after_us }),
+            Query::Received(Writer { node, generation }) => {
+                (own.clone(), PeerQuery::Seen { node, generation })
+            }
+            Query::Incidents(_, member) => (member, PeerQuery::Incidents),
+            Query::Report(member) => (member, PeerQuery::Members),
+            Query::Versions(member) => {
+                (member, PeerQuery::Versions { key: self.replicas.as_ref()?.key.clone() })
+            }
+            Query::Trace(member) => (member, PeerQuery::Past),
+            Query::Arrival(member) => {
+                let (writer, sequence) = self.propagation.as_ref()?.write.clone();
+                return Some(Outgoing::Arrival(ArrivalRequest::new(id, member, writer, sequence)));
+            }
+            Query::Configure(_) => return None,
+        };
+        Some(Outgoing::Command(Request { id, command: Command::Query { at, query } }))
+    }
+
+    /// Assigns an ID to a query, and abandons any pending instance of it.
+    fn register(&mut self, query: Query, now_ms: u64) -> u64 {
+        self.next_id += 1;
+        self.pending.retain(|_, pending| *pending != query);
+        self.pending.insert(IDS_FROM + self.next_id, query.clone());
+        self.sent_ms.insert(query, now_ms);
+        IDS_FROM + self.next_id
+    }
+
+    fn on_report(&mut self, member: NodeId, reply: Result<MembersReply, String>, now_ms: u64) {
+        let report = self.reports.or_default(member);
+        match reply {
+            Ok(MembersReply { members, status }) => {
+                let peers =
+                    members.iter().filter(|other| other.linked).map(|other| other.id.clone()).collect();
+                let statuses = members.into_iter().map(|other| (other.id, other.status)).collect();
+                *report = Report { statuses, peers, details: status, at_ms: now_ms, error: None };
+            }
+            Err(why) => report.error = Some(why),
+        }
+    }
+}
+
+/// The reply to [`PeerQuery::Members`].
+#[derive(Deserialize)]
+struct MembersReply {
+    members: Vec<MemberView>,
+    status: Option<Details>,
+}
+
+/// The field that a `trace` message and the reply to [`PeerQuery::Recent`] have from version 0.2.0 on.
+#[derive(Debug, Deserialize)]
+pub struct WithFacts {
+    pub facts: FactList,
+}
+
+/// Deserialises a response as `T`, or passes on its error.
+fn parse<T: serde::de::DeserializeOwned>(value: Result<Json, String>) -> Result<T, String> {
+    value.and_then(|value| serde_json::from_str(value.0.get()).map_err(|error| error.to_string()))
+}
+
+#[cfg(test)]
+#[path = "queries_tests.rs"]
+mod tests;

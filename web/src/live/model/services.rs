@@ -1,0 +1,106 @@
+//! Groups service instances by name and counts their health.
+
+use crate::format::natural_order;
+use crate::live::model::labels::Severity;
+use rumormill_api::InstanceView;
+use rumormill_core::Health;
+use rumormill_core::sort::sort_by;
+
+/// The number of instances in each state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Counts {
+    pub passing: usize,
+    pub degraded: usize,
+    pub down: usize,
+}
+
+impl Counts {
+    pub fn of<'a>(instances: impl IntoIterator<Item = &'a InstanceView>) -> Self {
+        let mut counts = Self::default();
+        instances.into_iter().for_each(|instance| counts.add(instance));
+        counts
+    }
+
+    pub fn add(&mut self, instance: &InstanceView) {
+        match instance.health {
+            Health::Up => self.passing += 1,
+            Health::Degraded => self.degraded += 1,
+            Health::Down => self.down += 1,
+        }
+    }
+
+    pub fn total(self) -> usize {
+        self.passing + self.failing()
+    }
+
+    pub fn failing(self) -> usize {
+        self.degraded + self.down
+    }
+
+    /// Returns the severity of a service with these instances. It is critical if none can serve requests.
+    pub fn severity(self) -> Severity {
+        match self {
+            Self { degraded: 0, down: 0, .. } => Severity::Info,
+            Self { passing: 0, degraded: 0, .. } => Severity::Critical,
+            _ => Severity::Warning,
+        }
+    }
+}
+
+/// Formats as, for example, `2 of 3 passing`.
+impl std::fmt::Display for Counts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} of {} passing", self.passing, self.total())
+    }
+}
+
+/// The instances that share a service name.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Service<'a> {
+    pub name: &'a str,
+    pub counts: Counts,
+    /// The instances, with the failing ones first.
+    pub instances: Vec<&'a InstanceView>,
+}
+
+/// Groups instances by service. The least healthy services come first, and ties are sorted by name.
+pub fn grouped<'a>(instances: impl IntoIterator<Item = &'a InstanceView>) -> Vec<Service<'a>> {
+    let mut instances: Vec<&InstanceView> = instances.into_iter().collect();
+    sort_by(&mut instances, |a, b| {
+        let by_health = a.name.cmp(&b.name).then((a.health == Health::Up).cmp(&(b.health == Health::Up)));
+        by_health
+            .then_with(|| natural_order(a.node.as_str(), b.node.as_str()))
+            .then_with(|| natural_order(&a.id, &b.id))
+    });
+    let service = |group: &[&'a InstanceView]| Service {
+        name: &group[0].name,
+        counts: Counts::of(group.iter().copied()),
+        instances: group.to_vec(),
+    };
+    let mut services: Vec<Service<'_>> = instances.chunk_by(|a, b| a.name == b.name).map(service).collect();
+    sort_by(&mut services, |a, b| {
+        a.counts.severity().cmp(&b.counts.severity()).then_with(|| natural_order(a.name, b.name))
+    });
+    services
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::instance;
+
+    #[test]
+    fn services_and_instances_are_sorted_by_health_and_name() {
+        let instances = [
+            instance("n10", "shop", Health::Up),
+            instance("n2", "shop", Health::Up),
+            instance("n3", "shop", Health::Down),
+            instance("n1", "api", Health::Up),
+            instance("n1", "zoo", Health::Down),
+        ];
+        let services = grouped(&instances);
+        let summary: Vec<_> = services.iter().map(|it| format!("{}: {}", it.name, it.counts)).collect();
+        assert_eq!(summary, ["zoo: 0 of 1 passing", "shop: 2 of 3 passing", "api: 1 of 1 passing"]);
+        assert!(services[1].instances.iter().map(|it| it.node.as_str()).eq(["n3", "n2", "n10"]));
+    }
+}

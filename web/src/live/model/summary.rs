@@ -1,0 +1,134 @@
+//! The health of the whole cluster, for the status line and the Overview tab.
+
+use crate::format::{counted, group};
+use crate::live::model::labels::{Severity, short};
+use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::services::{self, Counts};
+use crate::live::model::state::View;
+
+/// Maximum number of problems in the status line.
+const PROBLEMS_MAX: usize = 2;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Summary {
+    /// The number of members that are expected to be up.
+    pub nodes: usize,
+    pub nodes_up: usize,
+    pub nodes_in_sync: usize,
+    pub instances: Counts,
+    /// The problems, worst first.
+    pub problems: Vec<(Severity, String)>,
+}
+
+impl Summary {
+    pub fn new(view: &View, rows: &[MemberRow]) -> Self {
+        let expected = || rows.iter().filter(|row| row.is_expected());
+        let nodes = |severity, state: &str, is_wanted: &dyn Fn(&MemberRow) -> bool| {
+            let mut matching = expected().filter(|row| is_wanted(row));
+            let text = match (matching.next()?, matching.count()) {
+                (row, 0) => format!("{} {state}", short(&row.id)),
+                (_, others) => format!("{} nodes {state}", others + 1),
+            };
+            Some((severity, text))
+        };
+        let instances = Counts::of(view.instances());
+        let services = if instances.down > 0 { services::grouped(view.instances()) } else { Vec::new() };
+        let down = services.iter().filter(|service| service.counts.severity() == Severity::Critical).count();
+        let failing = format!(
+            "{} of {} failing",
+            group(instances.failing() as u64),
+            counted(instances.total(), "instance", "instances")
+        );
+        let merges = view.queries.incidents.open().any(|incident| incident.view.state == "merged");
+        let problems = [
+            nodes(Severity::Critical, "down", &|row| row.health == Health::Down),
+            (down > 0)
+                .then(|| (Severity::Critical, format!("{} down", counted(down, "service", "services")))),
+            merges.then(|| (Severity::Critical, "Clusters merged".to_owned())),
+            nodes(Severity::Warning, "suspected", &|row| row.health == Health::Suspect),
+            (instances.failing() > 0).then_some((Severity::Warning, failing)),
+            nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
+            nodes(Severity::Warning, "out of sync", &|row| row.sync < SyncStatus::Unknown),
+        ];
+        Self {
+            nodes: expected().count(),
+            nodes_up: expected().filter(|row| row.health.is_up()).count(),
+            nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
+            instances,
+            problems: problems.into_iter().flatten().collect(),
+        }
+    }
+
+    /// Returns the status line, which starts with the worst problem, and that problem's severity.
+    pub fn status(&self) -> (Severity, String) {
+        if let Some((severity, _)) = self.problems.first() {
+            let texts: Vec<&str> =
+                self.problems.iter().take(PROBLEMS_MAX).map(|(_, text)| text.as_str()).collect();
+            return (*severity, texts.join(" · "));
+        }
+        let state = if self.nodes > 1 && self.nodes_in_sync == self.nodes { "in sync" } else { "up" };
+        (Severity::Info, format!("Healthy · {} {state}", counted(self.nodes, "node", "nodes")))
+    }
+}
+
+/// Returns the title and text of a warning if the connected node considers at least half of the nodes down,
+/// and more than one.
+pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
+    let own = short(&rows.iter().find(|row| row.is_self)?.id);
+    let nodes = || rows.iter().filter(|row| row.is_expected() && (row.is_self || row.address.is_some()));
+    let (down, all) = (nodes().filter(|row| row.health == Health::Down).count(), nodes().count());
+    (down > 1 && down * 2 >= all).then(|| {
+        let text = format!(
+            "They have stopped, or {own} is on the smaller side of a network partition. Writes do not cross a \
+             partition until it heals."
+        );
+        (format!("{own} cannot reach {down} of {all} nodes"), text)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{instance, member, own, reported, snapshot, status};
+    use crate::live::model::members::rows;
+    use rumormill_api::{InstanceView, MemberView};
+    use rumormill_core::{Health as Check, Status};
+
+    /// Returns a view of `a`, a closed browser tab, and `others`.
+    fn view(others: &[(&str, Status)], instances: Vec<InstanceView>) -> View {
+        let tab = MemberView { address: None, ..member("tab", Status::Down) };
+        let others =
+            others.iter().map(|(name, status)| MemberView { status: *status, ..reported(name, 5, 0) });
+        let mut view = View::default();
+        view.apply(snapshot(1, status("a", 5), others.chain([own("a"), tab]).collect()), 1_000);
+        view.queries.instances = Some(instances);
+        view
+    }
+
+    #[test]
+    fn status_line_starts_with_the_worst_problem() {
+        let check = |others: &[(&str, Status)], health: &[Check], severity, text: &str| {
+            let view = view(others, health.iter().map(|health| instance("a", "shop", *health)).collect());
+            assert_eq!(Summary::new(&view, &rows(&view, 1_000)).status(), (severity, text.to_owned()));
+        };
+        let (alive, down) = (("b", Status::Alive), ("c", Status::Down));
+        check(&[], &[], Severity::Info, "Healthy · 1 node up");
+        check(&[alive, ("l", Status::Left)], &[Check::Up], Severity::Info, "Healthy · 2 nodes in sync");
+        check(&[alive], &[Check::Up, Check::Down], Severity::Warning, "1 of 2 instances failing");
+        check(&[alive], &[Check::Down], Severity::Critical, "1 service down · 1 of 1 instance failing");
+        check(&[("b", Status::Suspect), down], &[], Severity::Critical, "c down · b suspected");
+        check(&[("b", Status::Down), down], &[], Severity::Critical, "2 nodes down");
+    }
+
+    #[test]
+    fn partition_warning_appears_if_half_of_the_nodes_are_down() {
+        let title = |others: &[(&str, Status)]| {
+            partition_warning(&rows(&view(others, vec![]), 1_000)).map(|(title, _)| title)
+        };
+        let (down, alive) = (Status::Down, Status::Alive);
+        assert_eq!(title(&[("b", down)]), None);
+        assert_eq!(title(&[("b", down), ("c", down), ("d", alive), ("e", alive)]), None);
+        let half = title(&[("b", down), ("c", down), ("d", alive), ("e", Status::Left)]);
+        assert_eq!(half.as_deref(), Some("a cannot reach 2 of 4 nodes"));
+    }
+}

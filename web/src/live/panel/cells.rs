@@ -1,0 +1,122 @@
+//! Links, labels and tables that several tabs use. All text from the cluster is rendered as text nodes.
+
+use crate::format::when;
+use crate::live::model::labels::Severity;
+use crate::live::model::services::Counts;
+use crate::live::model::values::{JsonType, direction, json_type, shown_key};
+use crate::live::screen::Screen;
+use crate::ui::{Column, Table, Tone, in_parts};
+use rumormill_api::exact::Json;
+use rumormill_core::{Health, NodeId};
+use yew::prelude::*;
+
+/// Returns the tone for a severity. `fine` is the tone for the absence of a problem.
+pub(in crate::live) fn tone(severity: Severity, fine: Tone) -> Tone {
+    [Tone::Bad, Tone::Warn, fine][severity as usize]
+}
+
+/// Renders a coloured label whose marker has a different shape for each tone.
+pub(in crate::live) fn chip(tone: Tone, text: impl Into<Html>) -> Html {
+    html! { <span class={classes!("chip", tone.class())}>{ text.into() }</span> }
+}
+
+pub(in crate::live) fn severity(severity: Severity) -> Html {
+    chip(tone(severity, Tone::Still), severity.as_str())
+}
+
+/// Renders how many instances are passing, or a dash if there are none.
+pub(in crate::live) fn counts(counts: Counts) -> Html {
+    if counts.total() == 0 {
+        "–".into()
+    } else {
+        chip(tone(counts.severity(), Tone::Good), counts.to_string())
+    }
+}
+
+pub(in crate::live) fn instance_health(health: Health) -> Html {
+    match health {
+        Health::Up => chip(Tone::Good, "passing"),
+        Health::Degraded => chip(Tone::Warn, "degraded"),
+        Health::Down => chip(Tone::Bad, "down"),
+    }
+}
+
+/// Renders a time of day, with the day unless it is today.
+pub(in crate::live) fn time(screen: &Screen, at_us: u64) -> Html {
+    html! { <time class="num">{ when(at_us, screen.now_us) }</time> }
+}
+
+pub(in crate::live) fn node_link(screen: &Screen, id: &NodeId) -> Html {
+    html! { <a href={screen.link.to_member(id).href()} data-testid={format!("live-member-{id}")}>{ id.as_str() }</a> }
+}
+
+pub(in crate::live) fn service_link(screen: &Screen, name: &str) -> Html {
+    html! { <a href={screen.link.to_service(name).href()} data-testid={format!("live-service-{name}")}>{ name }</a> }
+}
+
+/// Renders an instance ID as a link to its service, if the instance is still registered.
+pub(in crate::live) fn instance_link(screen: &Screen, node: &NodeId, id: &str) -> Html {
+    match screen.view().instances().iter().find(|instance| instance.node == *node && instance.id == id) {
+        Some(instance) => {
+            html! { <>{ service_link(screen, &instance.name) }{ (instance.name != id).then(|| format!(" ({id})")) }</> }
+        }
+        None => id.into(),
+    }
+}
+
+pub(in crate::live) fn key_link(screen: &Screen, key: &str) -> Html {
+    html! { <a class="mono" href={screen.link.to_key(key).href()}>{ in_parts(&shown_key(key)) }</a> }
+}
+
+/// Joins items with commas, and replaces those beyond `count` by their number.
+pub(in crate::live) fn some_of(items: impl ExactSizeIterator<Item = Html>, count: usize) -> Html {
+    let rest = items.len().saturating_sub(count);
+    let items =
+        items.take(count).enumerate().map(|(at, item)| html! { <>{ (at > 0).then_some(", ") }{ item }</> });
+    html! { <>{ for items }{ (rest > 0).then(|| format!(" and {rest} more")) }</> }
+}
+
+/// Renders `text`, which is a form of `value`. In JSON, each string is isolated for bidirectional layout, so
+/// that right-to-left text does not reorder the surrounding quotes and numbers.
+pub(in crate::live) fn value(value: &Json, text: &str) -> Html {
+    let part = |(at, part): (usize, &str)| html! { <>{ (at > 0).then_some("\"") }<bdi>{ part }</bdi></> };
+    let is_simple = json_type(value) == JsonType::String || text.is_ascii();
+    html! { <bdi dir={direction(value)}>if is_simple { { text } } else { { for text.split('"').enumerate().map(part) } }</bdi> }
+}
+
+/// Returns the start of a text on one line.
+pub(in crate::live) fn first_line(text: &str) -> String {
+    /// More characters than fit on the widest screen.
+    const CHARS_MAX: usize = 400;
+    text.chars().take(CHARS_MAX).map(|char| if char == '\n' { '↵' } else { char }).collect()
+}
+
+/// Renders a table. On a phone, the stylesheet stacks the cells of each row.
+pub(in crate::live) fn table(
+    caption: &'static str,
+    testid: &'static str,
+    columns: &[&'static str],
+    rows: Html,
+) -> Html {
+    let columns: Vec<Column> = columns.iter().map(|title| Column::text(*title)).collect();
+    html! { <div class="live-table"><Table {caption} {columns} {testid}>{ rows }</Table></div> }
+}
+
+/// Renders a sentence in place of a panel's content.
+pub(in crate::live) fn note(text: impl Into<Html>) -> Html {
+    html! { <p class="muted live-note">{ text.into() }</p> }
+}
+
+/// Renders a request and its outcome as a list item. `state` selects the colour.
+pub(in crate::live) fn outcome(
+    testid: &'static str,
+    request: Html,
+    state: &'static str,
+    result: Html,
+) -> Html {
+    html! {
+        <li class="outcome" data-testid={testid} data-outcome={state}>
+            <span class="mono">{ request }</span><span>{ result }</span>
+        </li>
+    }
+}

@@ -1,0 +1,96 @@
+//! The controls for choosing a node, by address or from the member list, and the page that is shown until a
+//! node responds.
+
+use crate::browser::element;
+use crate::format::natural_order;
+use crate::live::component::Live;
+use crate::live::dial::connection::{Connection, Phase};
+use crate::live::model::labels::short;
+use crate::live::msg::Msg;
+use crate::route::{Route, Section};
+use crate::ui::{Button, ButtonKind, Empty, IconName, Select, close};
+use rumormill_core::{NodeId, sort::sort_by};
+use yew::prelude::*;
+
+/// The HTML `id` of the address field.
+pub(in crate::live) const ADDRESS_ID: &str = "live-address";
+
+/// The option value for "Other address" in the node selector.
+const OTHER: &str = "…";
+
+pub(in crate::live) fn address_form(live: &Live, on: &Callback<Msg>) -> Html {
+    let (connection, (typed, error)) = (live.session.connection(), &live.typed);
+    let is_current = connection.address().is_some_and(|address| address.label() == *typed);
+    let is_settled = is_current && (connection.is_live() || connection.challenge().is_some());
+    let onsubmit = on.reform(|event: SubmitEvent| {
+        event.prevent_default();
+        Msg::Connect
+    });
+    let oninput = on.reform(|event: InputEvent| Msg::Typed(element::value(&event)));
+    html! {
+        <form class="connect" {onsubmit} novalidate=true aria-label="Connection">
+            <div class="connect-field">
+                <label class="connect-label" for={ADDRESS_ID}>{ "Node address" }</label>
+                <input class="input mono" id={ADDRESS_ID} data-testid="live-address" type="text" inputmode="url"
+                    list="live-recents" autocomplete="off" autocapitalize="off" spellcheck="false"
+                    placeholder="127.0.0.1:7700" value={typed.clone()} {oninput}
+                    aria-invalid={error.as_ref().map(|_| "true")} aria-describedby={error.as_ref().map(|_| "live-address-error")} />
+                <datalist id="live-recents" data-testid="live-recents">
+                    { for live.recents.iter().map(|label| html! { <option key={label.clone()} value={label.clone()} /> }) }
+                </datalist>
+            </div>
+            <Button label="Connect" icon={IconName::Link} submits=true testid="live-connect"
+                kind={if is_settled { ButtonKind::Plain } else { ButtonKind::Primary }} />
+            if *connection.phase() != Phase::Idle {
+                <Button label="Disconnect" testid="live-disconnect" onclick={on.reform(|()| Msg::Disconnect)} />
+            }
+            if connection.is_live() {
+                { close("Cancel", "live-stay".into(), on.reform(|()| Msg::EditAddress(false))) }
+            }
+            if let Some(error) = error {
+                <p class="field-error connect-error" id="live-address-error" role="alert" data-testid="live-address-error">{ error }</p>
+            }
+        </form>
+    }
+}
+
+/// Renders the selector for the connected node. It lists `members` with their addresses, and an option to enter
+/// another address.
+pub(in crate::live) fn node_selector(
+    mut members: Vec<(NodeId, String)>,
+    current: Option<&NodeId>,
+    on: &Callback<Msg>,
+) -> Html {
+    sort_by(&mut members, |(a, _), (b, _)| natural_order(a.as_str(), b.as_str()));
+    let mut options: Vec<(AttrValue, AttrValue)> =
+        members.iter().map(|(id, _)| (id.to_string().into(), short(id).into())).collect();
+    options.push((OTHER.into(), "Other address…".into()));
+    let onchange = on.reform(move |name: String| match members.iter().find(|(id, _)| id.as_str() == name) {
+        Some((_, address)) => Msg::ConnectTo(address.clone()),
+        None => Msg::EditAddress(true),
+    });
+    let value = current.map(|id| AttrValue::from(id.to_string()));
+    let otherwise = value.clone().unwrap_or(AttrValue::Static("none"));
+    html! {
+        <div class="live-node-selector">
+            <label for="live-node">{ "Connected to" }</label>
+            <Select testid="live-node" id="live-node" value={value.unwrap_or_default()} {options} {otherwise} {onchange} />
+        </div>
+    }
+}
+
+/// Renders the placeholder that is shown until the first snapshot arrives.
+pub(in crate::live) fn welcome(connection: &Connection) -> Html {
+    if *connection.phase() != Phase::Idle && connection.failure().is_none() {
+        return html! { <Empty title="Connecting…" /> };
+    }
+    html! {
+        <Empty title="Connect to a cluster">
+            <p>{ "Enter the address of any node, or paste a dashboard link. Live shows the cluster’s nodes, services, keys and events." }</p>
+            <p>
+                { "To try it, run " }<code>{ "rumormill demo" }</code>{ ", which starts five nodes on this machine and prints a link. The " }
+                <a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>{ " simulates a cluster in the browser." }
+            </p>
+        </Empty>
+    }
+}

@@ -1,0 +1,66 @@
+//! The data from which one render of the tabs is built.
+
+use super::api::Api;
+use super::dial::token::Claims;
+use super::model::link::Link;
+use super::model::members::MemberRow;
+use super::model::state::View;
+use super::model::summary::Summary;
+use super::msg::Msg;
+use super::session::Model;
+use rumormill_api::Role;
+use std::{cell::Ref, rc::Rc};
+use yew::prelude::*;
+
+#[derive(Debug)]
+pub(super) struct Screen {
+    pub model: Model,
+    pub link: Link,
+    /// The members, in natural order.
+    pub rows: Vec<MemberRow>,
+    pub summary: Summary,
+    /// The time of the render, in microseconds on the connected node's clock.
+    pub now_us: u64,
+    /// The session's permissions. Without a cluster key, it has the admin role.
+    pub claims: Claims,
+    /// The connected node's HTTP API, while the dashboard is connected.
+    pub api: Option<Api>,
+    /// Whether the dashboard is connected and authorised to write.
+    pub can_write: bool,
+    /// Changes when the store does, but at most once per second.
+    pub store_revision: u64,
+    /// The canvas of the graph.
+    pub canvas: NodeRef,
+    /// Whether Live is the visible section of the dashboard.
+    pub is_active: bool,
+    pub is_dark: bool,
+    pub on: Callback<Msg>,
+}
+
+/// Each render creates a new screen, so screens are compared by identity.
+impl PartialEq for Screen {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+impl Screen {
+    pub(super) fn view(&self) -> Ref<'_, View> {
+        self.model.borrow()
+    }
+
+    /// Returns the API if the session has the admin role.
+    pub(super) fn admin_api(&self) -> Option<&Api> {
+        self.api.as_ref().filter(|_| self.claims.role == Role::Admin)
+    }
+
+    /// Returns a callback that sends the message that `message` creates.
+    pub(super) fn send<E: 'static>(&self, message: impl Fn() -> Msg + 'static) -> Callback<E> {
+        self.on.reform(move |_| message())
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Properties)]
+pub(super) struct ScreenProps {
+    pub screen: Rc<Screen>,
+}

@@ -1,0 +1,221 @@
+//! The form that sets a key, increments a counter or adds an element to a set, and shows the outcomes of the
+//! latest requests.
+
+use crate::browser::element;
+use crate::live::model::draft::{Draft, Operation, hint, is_like_json};
+use crate::live::model::link::Tab;
+use crate::live::model::requests::{Outcome, WriteRequest};
+use crate::live::model::shortcuts::KEY_FIELD_ID;
+use crate::live::model::state::View;
+use crate::live::model::values::{shown, shown_key};
+use crate::live::msg::Msg;
+use crate::live::panel::cells::{self, first_line};
+use crate::live::screen::{Screen, ScreenProps};
+use crate::live::session::clock_ms;
+use crate::ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, in_parts, use_latest};
+use rumormill_api::Role;
+use rumormill_api::exact::{Command, Json};
+use std::rc::Rc;
+use yew::prelude::*;
+
+/// Number of recent requests whose outcomes can be shown. The latest one is shown, and older ones only if
+/// they have no response.
+const OUTCOMES_MAX: usize = 3;
+
+#[derive(Debug, Default)]
+struct State {
+    draft: Draft,
+    /// The error that prevented the last submission.
+    error: Option<String>,
+    /// The selected key, and the version of its entry that the draft was loaded from.
+    loaded: (Option<String>, Option<String>),
+    /// Whether the editor has sent a write and will select its key once it has succeeded.
+    is_saving: bool,
+}
+
+#[component]
+pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
+    let state = use_latest(State::default);
+    {
+        let (state, screen) = (state.clone(), Rc::clone(screen));
+        use_effect(move || follow_selection(&state, &screen));
+    }
+    let edit = |edit: fn(&mut Draft, String, &View)| {
+        let (state, model) = (state.clone(), screen.model.clone());
+        Callback::from(move |text| {
+            state.change(|state| {
+                edit(&mut state.draft, text, &model.borrow());
+                (state.draft.is_edited, state.error) = (true, None);
+            });
+        })
+    };
+    let on_input = |change| edit(change).reform(|event: InputEvent| element::value(&event));
+    let on_operation = edit(|draft, name, view| {
+        let (operation, content) = match name.as_str() {
+            "counter" => (Operation::Increment, "1"),
+            "set" => (Operation::Insert, ""),
+            _ => (Operation::Set, ""),
+        };
+        (draft.operation, draft.content, draft.ttl_s) = (operation, content.to_owned(), None);
+        draft.set_key(draft.key.clone(), view);
+    });
+    let onsubmit = {
+        let (state, screen) = (state.clone(), Rc::clone(screen));
+        Callback::from(move |event: SubmitEvent| {
+            event.prevent_default();
+            if screen.can_write {
+                submit(&state, &screen);
+            }
+        })
+    };
+    let (State { draft, error, .. }, view) = (&*state.get(), screen.view());
+    // A double click or an auto-repeated Enter must not confirm a warning.
+    let (is_warned, is_multiline) = (error.is_some(), draft.operation == Operation::Set);
+    let onkeydown = Callback::from(move |event: KeyboardEvent| {
+        match is_warned && event.repeat() && event.key() == "Enter" {
+            true => event.prevent_default(),
+            false => element::submit_by_enter(&event, is_multiline),
+        }
+    });
+    let onclick = Callback::from(move |event: MouseEvent| {
+        if is_warned && event.detail() > 1 {
+            event.prevent_default();
+        }
+    });
+    let (kind, label, verb) = match draft.operation {
+        Operation::Set => ("register", "Value", "Save"),
+        Operation::Increment => ("counter", "Amount", "Increment"),
+        Operation::Insert => ("set", "Element", "Add"),
+    };
+    let left_s = draft.left_ms(&view, clock_ms()).map(|ms| ms.div_ceil(1_000).to_string());
+    let is_new = screen.link.key.as_ref().is_none_or(|key| view.entries_of(key).next().is_none());
+    // After a validation error, the previous request's outcome would look like success.
+    let is_listed = |(at, request): &(usize, &WriteRequest)| {
+        let is_relevant =
+            screen.link.key.as_deref().is_none_or(|key| key == request.command.key()) || !request.is_done();
+        (*at == 0 && error.is_none() && is_relevant)
+            || matches!(request.outcome, Outcome::Pending | Outcome::Unknown)
+    };
+    let outcomes = view.requests.iter().take(OUTCOMES_MAX).enumerate().filter(is_listed);
+    html! {
+        <form class="live-editor" {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
+            <div class="live-editor-row" hidden={!is_new}>
+                <div class="field">
+                    <label class="field-label" for={KEY_FIELD_ID}>{ "Key" }</label>
+                    <input class="input mono" type="text" id={KEY_FIELD_ID} placeholder="config/color" value={draft.key.clone()} oninput={on_input(Draft::set_key)}
+                        autocomplete="off" autocapitalize="off" spellcheck="false" data-testid="live-key" />
+                </div>
+                <Segmented label="Type" shows_label=true name="live-type" value={kind} onchange={on_operation.reform(|name: AttrValue| name.to_string())}
+                    choices={vec![Choice::new("register", "Register"), Choice::new("counter", "Counter"), Choice::new("set", "Set")]} />
+            </div>
+            <div class="field">
+                <label class="field-label" for="live-content">{ label }</label>
+                <textarea class={classes!("input", "mono", is_multiline.then_some("is-multiline"))} id="live-content" rows="1" value={draft.content.clone()}
+                    dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} oninput={on_input(|draft, text, _| draft.content = text)}
+                    readonly={screen.claims.role < Role::Write} autocomplete="off" autocapitalize="off" spellcheck="false"
+                    data-testid="live-content" aria-describedby="live-write-help" />
+            </div>
+            <div class="live-editor-actions">
+                if is_multiline && !draft.is_multi_value(&view) {
+                    <TextField label="TTL (optional)" id="live-ttl" unit="s" is_number=true value={draft.ttl_s.clone().or(left_s).unwrap_or_default()}
+                        oninput={edit(|draft, text, _| draft.ttl_s = Some(text))} />
+                }
+                <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!screen.can_write} testid="live-write-send"
+                    title={is_multiline.then_some("Save (Ctrl+Enter)")} />
+                if let Some(error) = error {
+                    <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ error }</p>
+                } else {
+                    <p class="field-hint" id="live-write-help">
+                        { match screen.can_write {
+                            true => hint(draft, &view),
+                            false if screen.claims.role < Role::Write => "Writing needs the role write or admin.".to_owned(),
+                            false => "Writing needs a connection.".to_owned(),
+                        } }
+                    </p>
+                }
+            </div>
+            <div role="status"><ul class="outcomes">{ for outcomes.map(|(_, request)| outcome(request, &view)) }</ul></div>
+        </form>
+    }
+}
+
+fn submit(state: &Latest<State>, screen: &Screen) {
+    let mut write = None;
+    state.change(|state| {
+        let (view, draft) = (screen.view(), &mut state.draft);
+        match draft.ttl_ms(&view, clock_ms()).and_then(|ttl_ms| Ok((draft.command(&view)?, ttl_ms))) {
+            Ok(valid) => (write, state.error, state.is_saving) = (Some(valid), None, true),
+            Err(error) => state.error = Some(error),
+        }
+    });
+    write.into_iter().for_each(|write| screen.on.emit(Msg::Write(write)));
+}
+
+/// Loads the selected key into the editor when the selection changes, and when its value changes unless the user
+/// has unsaved input. Selects a key that the editor has just written.
+fn follow_selection(state: &Latest<State>, screen: &Screen) {
+    let (view, key) = (screen.view(), &screen.link.key);
+    if screen.link.tab != Tab::Keys {
+        return;
+    }
+    let latest = view.requests.iter().next().filter(|request| state.get().is_saving && !request.is_pending());
+    if let Some(request) = latest {
+        let written = Some(request.command.key().to_owned()).filter(|_| request.is_done());
+        // Keep any input that the user typed while the write was pending.
+        let is_saved = |draft: &Draft| match &request.command {
+            Command::Set { value, .. } | Command::Put { value, .. } => {
+                *value == crate::live::model::values::value_from(&draft.content)
+            }
+            _ => true,
+        };
+        state.change(|state| {
+            (state.is_saving, state.draft.is_edited) = (false, written.is_none() || !is_saved(&state.draft))
+        });
+        drop(view);
+        if let Some(written) = written.filter(|written| Some(written) != key.as_ref()) {
+            screen.on.emit(Msg::Open(screen.link.to_key(&written)));
+        }
+        return;
+    }
+    let entry = key.as_ref().and_then(|key| view.entries_of(key).next());
+    let current = (key.clone(), entry.map(|entry| entry.version.clone() + entry.value.0.get()));
+    let is_outdated =
+        |state: &State| state.loaded.0 != current.0 || (state.loaded != current && !state.draft.is_edited);
+    if is_outdated(&state.get()) {
+        let mut draft = entry.map(|entry| Draft::editing(entry, screen.now_us)).unwrap_or_default();
+        draft.set_key(key.clone().unwrap_or_default(), &view);
+        state.change(|state| (state.draft, state.error, state.loaded) = (draft, None, current));
+    }
+}
+
+fn outcome(request: &WriteRequest, view: &View) -> Html {
+    let key = in_parts(&shown_key(request.command.key()));
+    let value = |value: &Json| cells::value(value, &first_line(&shown(value)));
+    let what = match &request.command {
+        Command::Set { value: new, .. } | Command::Put { value: new, .. } => {
+            html! { <>{ key }{ " = " }{ value(new) }</> }
+        }
+        Command::Add { element, .. } => html! { <>{ "add " }{ value(element) }{ " to " }{ key }</> },
+        Command::Remove { element, .. } => html! { <>{ "remove " }{ value(element) }{ " from " }{ key }</> },
+        Command::Increment { by, .. } => html! { <>{ "increment " }{ key }{ format!(" by {by}") }</> },
+        _ => html! { <>{ "delete " }{ key }</> },
+    };
+    let (state, result) = match &request.outcome {
+        Outcome::Pending => ("pending", "Pending".to_owned()),
+        Outcome::Done { took_ms, .. } | Outcome::NoValue { changed: true, took_ms } => {
+            ("done", format!("Done in {took_ms} ms"))
+        }
+        Outcome::NoValue { changed: false, .. } => ("done", "Nothing to change".to_owned()),
+        Outcome::Rejected(reason) => ("rejected", format!("Rejected: {reason}")),
+        Outcome::Unknown => {
+            let is_applied = matches!(&request.command, Command::Set { key, value } if view.register(key).is_some_and(|now| now.value == *value));
+            let result = if is_applied {
+                "the key now has this value"
+            } else {
+                "the write may or may not have been applied"
+            };
+            ("unknown", format!("Connection lost before the response; {result}"))
+        }
+    };
+    cells::outcome("live-outcome", what, state, result.into())
+}

@@ -1,0 +1,125 @@
+//! The Key/Value tab: the key tree, and the selected key's editor, history and replication.
+
+use super::editor::Editor;
+use super::history::KeyVersions;
+use super::key_list::KeyList;
+use super::overview::sample_offer;
+use super::replication::replication;
+use crate::format::age;
+use crate::live::model::labels;
+use crate::live::model::link::Tab;
+use crate::live::model::values::{parts, shown, shown_key};
+use crate::live::msg::Msg;
+use crate::live::panel::cells::{self, node_link, note};
+use crate::live::panel::confirm::{Confirm, Done};
+use crate::live::screen::{Screen, ScreenProps};
+use crate::ui::{Button, IconName, Tone, in_parts};
+use rumormill_api::exact::{Command, EntryView, Json};
+use rumormill_core::Kind;
+use std::rc::Rc;
+use yew::prelude::*;
+
+/// Maximum number of set elements or conflicting values that get their own button.
+const PARTS_MAX: usize = 200;
+
+/// Renders the tab. It stays mounted while it is hidden, so that it keeps the search text and unsaved input.
+#[component]
+pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
+    let (view, is_shown) = (screen.view(), screen.link.tab == Tab::Keys);
+    let key = screen.link.key.as_deref().filter(|_| is_shown);
+    html! {
+        <div class={classes!("live-keys", key.map(|_| "has-selection"))} hidden={!is_shown}>
+            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} />
+            <div class="live-key-detail">
+                if is_shown { { sample_offer(screen) } }
+                <section class="panel live-key" aria-label="Editor" data-testid="live-key-panel">
+                    { heading(screen, key) }
+                    { key.map(|key| view.entries_of(key).map(|entry| contents(screen, entry)).collect::<Html>()) }
+                    if key.is_some_and(|key| view.entries_of(key).next().is_none()) { { note("This key has no value.") } }
+                    <Editor screen={Rc::clone(screen)} />
+                </section>
+                if let Some(key) = key {
+                    <KeyVersions screen={Rc::clone(screen)} />
+                    { replication(screen, key) }
+                }
+            </div>
+        </div>
+    }
+}
+
+fn heading(screen: &Screen, key: Option<&str>) -> Html {
+    let Some(key) = key else {
+        return html! { <header class="live-heading"><h2>{ "New key" }</h2></header> };
+    };
+    let view = screen.view();
+    // A counter may change continuously, so a change does not block its deletion.
+    let guard: String = view
+        .entries_of(key)
+        .filter(|entry| entry.kind != Kind::Counter)
+        .map(|entry| entry.value.0.get())
+        .collect();
+    let (on, command) = (screen.on.clone(), Command::Delete { key: key.to_owned() });
+    let action = Callback::from(move |done: Done| {
+        on.emit(Msg::Write((command.clone(), None)));
+        done.emit(Ok(String::new()));
+    });
+    html! {
+        <header class="live-heading">
+            <h2 class="mono" data-testid="live-key-title">{ in_parts(&shown_key(key)) }</h2>
+            <div class="buttons">
+                <a class="button" href={screen.link.to(Tab::Keys).href()} data-testid="live-new-key">{ if screen.can_write { "New key" } else { "Close" } }</a>
+                if screen.can_write && view.entries_of(key).next().is_some() {
+                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {key}?")} testid="live-delete" {guard} {action}>
+                        <p>{ "The key is deleted on all nodes." }</p>
+                    </Confirm>
+                }
+            </div>
+        </header>
+    }
+}
+
+/// Renders an entry's metadata, and the parts of its value that the editor does not show.
+fn contents(screen: &Screen, entry: &EntryView) -> Html {
+    let values =
+        if matches!(entry.kind, Kind::Set | Kind::MultiValue) { parts(&entry.value) } else { Vec::new() };
+    let is_conflict = entry.kind == Kind::MultiValue && values.len() > 1;
+    let button = |label: &'static str, testid: String, command: Command| {
+        html! { <Button {label} {testid} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
+    };
+    let part = |(at, value): (usize, &Json)| {
+        let (key, copy, testid) = (entry.key.clone(), value.clone(), format!("live-part-{at}"));
+        let action = match is_conflict {
+            true => button("Keep", testid, Command::Put { key, value: copy }),
+            false => button("Remove", testid, Command::Remove { key, element: copy }),
+        };
+        html! { <li><span class="mono live-value">{ cells::value(value, &shown(value)) }</span>{ action }</li> }
+    };
+    let expiry = entry
+        .expires_us
+        .map(|at_us| format!(" · expires in {}", age(at_us.saturating_sub(screen.now_us) / 1_000)));
+    html! {
+        <>
+            <p class="muted" data-testid="live-key-facts">
+                { labels::kind(entry.kind) }
+                if let Some(at_us) = entry.stamp_us { { " · written " }{ cells::time(screen, at_us) } }
+                if let Some(author) = &entry.author { { " on " }{ node_link(screen, author) } }
+                { expiry }
+            </p>
+            if entry.kind == Kind::Counter {
+                <p class="live-row">
+                    <b class="live-counter num">{ shown(&entry.value) }</b>
+                    { button("Add 1", "live-increment".into(), Command::Increment { key: entry.key.clone(), by: 1 }) }
+                </p>
+            }
+            if is_conflict {
+                <p data-testid="live-conflict">{ cells::chip(Tone::Warn, format!("Conflict: {} concurrent values", values.len())) }</p>
+            }
+            if is_conflict || entry.kind == Kind::Set {
+                <ul class="live-list live-pairs">{ for values.iter().enumerate().take(PARTS_MAX).map(part) }</ul>
+                if values.len() > PARTS_MAX {
+                    <details><summary>{ format!("All {} values", values.len()) }</summary><p class="mono live-value">{ shown(&entry.value) }</p></details>
+                }
+            }
+        </>
+    }
+}

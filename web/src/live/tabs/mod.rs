@@ -1,0 +1,16 @@
+//! The tabs of Live, and the panels that they consist of.
+
+pub(super) mod events;
+pub(super) mod keys;
+pub(super) mod node;
+pub(crate) mod nodes;
+pub(super) mod overview;
+pub(super) mod services;
+pub(super) mod topology;
+
+mod editor;
+mod history;
+mod incidents;
+mod key_list;
+mod matrix;
+mod replication;

@@ -1,0 +1,149 @@
+//! The Nodes tab: a table of the members that can be sorted and filtered.
+
+use crate::format::{age, counted, natural_order};
+use crate::live::graph::symbols::{Fill, labelled};
+use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::msg::{Modal, Msg};
+use crate::live::panel::cells::{self, node_link, note};
+use crate::live::screen::{Screen, ScreenProps};
+use crate::live::tabs::key_list::search_field;
+use crate::ui::{Button, Panel, RowField, Select, Tone};
+use rumormill_core::sort::sort_by;
+use std::cmp::Ordering;
+use yew::prelude::*;
+
+/// The columns of the CSV export. Scripts read the export, so add new fields at the end.
+pub(crate) const MEMBER_FIELDS: &[RowField<MemberRow>] = &[
+    Field::new("member", |row| Some(row.id.to_string())),
+    Field::new("health", |row| Some(row.health.as_str().to_owned())),
+    Field::new("address", |row| row.address.clone()),
+    Field::new("incarnation", |row| Some(row.incarnation.to_string())),
+    Field::new("linked", |row| Some(row.is_linked.to_string())),
+    Field::new("unanswered_ms", |row| Some(row.unanswered_ms?.to_string())),
+    Field::new("knows", |row| Some(row.sync.label())),
+    Field::new("holds_active", |row| Some(row.peers?.0.to_string())),
+    Field::new("holds_known", |row| Some(row.peers?.1.to_string())),
+    Field::new("report_age_ms", |row| Some(row.report_age_ms?.to_string())),
+    Field::new("version", |row| Some(row.version.clone())),
+    Field::new("uptime_ms", |row| Some(row.uptime_ms?.to_string())),
+    Field::new("zone", |row| Some(row.zone.clone())),
+    Field::new("tags", |row| Some(row.tags.clone())),
+];
+
+type Field = RowField<MemberRow>;
+
+/// A column's title, order and cell.
+type Column = (&'static str, fn(&MemberRow, &MemberRow) -> Ordering, fn(&Screen, &MemberRow) -> Html);
+
+const COLUMNS: [Column; 9] = [
+    ("Node", |a, b| natural_order(a.id.as_str(), b.id.as_str()), |screen, row| node_link(screen, &row.id)),
+    (
+        "Status",
+        |a, b| (a.health, !a.needs_attention()).cmp(&(b.health, !b.needs_attention())),
+        |_, row| status(row),
+    ),
+    (
+        "Services",
+        |a, b| b.instances.failing().cmp(&a.instances.failing()),
+        |_, row| cells::counts(row.instances),
+    ),
+    ("Sync", |a, b| a.sync.cmp(&b.sync), |_, row| sync(row)),
+    ("Version", |a, b| natural_order(&a.version, &b.version), |_, row| or_dash(&row.version)),
+    (
+        "Uptime",
+        |a, b| a.uptime_ms.cmp(&b.uptime_ms),
+        |_, row| or_dash(&row.uptime_ms.map(age).unwrap_or_default()),
+    ),
+    ("Zone", |a, b| natural_order(&a.zone, &b.zone), |_, row| or_dash(&row.zone)),
+    ("Tags", |a, b| a.tags.cmp(&b.tags), |_, row| or_dash(&row.tags)),
+    ("Address", |a, b| natural_order(a.host(), b.host()), |_, row| row.host().into()),
+];
+
+/// The index of the column by which the table is sorted initially.
+const STATUS: usize = 1;
+
+/// The filter value for the nodes that need attention.
+const ATTENTION: &str = "attention";
+
+/// Maximum number of rows. The search finds the others.
+const ROWS_MAX: usize = 500;
+
+#[component]
+pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
+    let (search, filter) = (use_state(String::new), use_state(String::new));
+    // The column, and whether its order is reversed.
+    let order = use_state(|| (STATUS, false));
+    let (text, (sorted, is_reversed)) = (search.trim().to_lowercase(), *order);
+    let is_wanted = |row: &&MemberRow| {
+        let fields = [row.id.as_str(), row.host(), &row.version, &row.tags];
+        (filter.is_empty()
+            || *filter == row.health.as_str()
+            || (*filter == ATTENTION && row.needs_attention()))
+            && fields.iter().any(|field| field.to_lowercase().contains(&text))
+    };
+    let mut rows: Vec<&MemberRow> = screen.rows.iter().filter(is_wanted).collect();
+    sort_by(&mut rows, |a, b| if is_reversed { COLUMNS[sorted].1(b, a) } else { COLUMNS[sorted].1(a, b) });
+    let heading = |(at, (title, ..)): (usize, &Column)| {
+        let order = order.setter();
+        let onclick = Callback::from(move |_| order.set((at, at == sorted && !is_reversed)));
+        html! {
+            <th scope="col" aria-sort={(at == sorted).then_some(if is_reversed { "descending" } else { "ascending" })}>
+                <button type="button" class="text-button" {onclick} data-testid={format!("live-sort-{}", title.to_lowercase())}>{ *title }</button>
+            </th>
+        }
+    };
+    let row = |row: &&MemberRow| {
+        html! {
+            <tr key={row.id.as_str()} data-testid="live-member" data-member={row.id.to_string()} data-health={row.health.as_str()}>
+                { for COLUMNS.iter().map(|(.., cell)| html! { <td>{ cell(screen, row) }</td> }) }
+            </tr>
+        }
+    };
+    let states = Health::ALL.map(|health| (health.as_str(), health.as_str()));
+    let options = [("", "Any status"), (ATTENTION, "needs attention")].into_iter().chain(states);
+    let (set_search, set_filter) = (search.setter(), filter.setter());
+    let actions = html! {
+        <>
+            { search_field("Search nodes", &search, Callback::from(move |text| set_search.set(text))) }
+            <label class="sr-only" for="live-status-filter">{ "Status" }</label>
+            <Select testid="live-status-filter" id="live-status-filter" value={(*filter).clone()} onchange={move |value| set_filter.set(value)}
+                options={options.map(|(value, label)| (value.into(), label.into())).collect::<Vec<_>>()} />
+            if screen.admin_api().is_some() {
+                <Button label="Configure" testid="live-configure-open" onclick={screen.send(|| Msg::Modal(Some(Modal::Configure)))} />
+            }
+        </>
+    };
+    html! {
+        <Panel title={counted(rows.len(), "node", "nodes")} testid="live-nodes" {actions}>
+            <div class="live-node-table">
+                <table class="table" data-testid="live-members-table">
+                    <caption class="sr-only">{ "Nodes" }</caption>
+                    <thead><tr>{ for COLUMNS.iter().enumerate().map(heading) }</tr></thead>
+                    <tbody>{ for rows.iter().take(ROWS_MAX).map(row) }</tbody>
+                </table>
+            </div>
+            if rows.len() > ROWS_MAX { { note(format!("Showing the first {ROWS_MAX}. Search to find the others.")) } }
+        </Panel>
+    }
+}
+
+pub(super) fn status(row: &MemberRow) -> Html {
+    html! {
+        <>
+            { labelled(row.health, Fill::by_health(row), row.health.as_str()) }
+            { row.warning.clone().map(|warning| cells::chip(Tone::Warn, warning)) }
+        </>
+    }
+}
+
+fn sync(row: &MemberRow) -> Html {
+    match row.sync {
+        _ if !row.health.is_up() => "–".into(),
+        sync if sync < SyncStatus::Unknown => cells::chip(Tone::Warn, sync.label()),
+        sync => sync.label().into(),
+    }
+}
+
+fn or_dash(text: &str) -> Html {
+    if text.is_empty() { "–" } else { text }.into()
+}

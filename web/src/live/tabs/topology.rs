@@ -1,0 +1,68 @@
+//! The Topology tab: the cluster graph at full size, in a choice of views.
+
+use super::matrix::matrix;
+use crate::draw::views::ViewKind;
+use crate::lab::panel::view_options::views;
+use crate::live::graph::{canvas::Graph, input::tree_of_strategy};
+use crate::live::model::link::Link;
+use crate::live::msg::Msg;
+use crate::live::panel::cells::key_link;
+use crate::live::screen::Screen;
+use crate::ui::Button;
+use std::rc::Rc;
+use yew::prelude::*;
+
+pub(in crate::live) fn topology(screen: &Rc<Screen>) -> Html {
+    let has_tree = tree_of_strategy(&screen.view()).is_some();
+    // Some strategies have no tree that can be computed in advance.
+    let kind = if screen.link.view == ViewKind::Tree && !has_tree {
+        ViewKind::Propagation
+    } else {
+        screen.link.view
+    };
+    let link = screen.link.clone();
+    let on_view = screen.on.reform(move |view| Msg::Open(Link { view, ..link.clone() }));
+    html! {
+        <section class="panel live-topology" aria-label="Topology" data-testid="live-topology">
+            <header class="panel-head">
+                <p class="live-caption" data-testid="live-caption">{ caption(screen, kind) }</p>
+                { views("live-view", kind, has_tree, true, on_view) }
+                <Button label="Open in the Lab" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
+            </header>
+            if kind == ViewKind::Matrix { { matrix(screen) } } else { <Graph screen={Rc::clone(screen)} view={kind} /> }
+        </section>
+    }
+}
+
+fn caption(screen: &Screen, kind: ViewKind) -> Html {
+    let view = screen.view();
+    let by_health = Link { key: None, ..screen.link.clone() };
+    let key = view.queries.replicas.as_ref().filter(|_| kind != ViewKind::Matrix).map(|replicas| {
+        html! { <>{ " " }{ key_link(screen, &replicas.key) }{ format!(": {}. ", replicas.summary(&view)) }<a href={by_health.href()}>{ "Show health" }</a></> }
+    });
+    let text: Html = match (kind, &view.queries.propagation) {
+        (ViewKind::Ring, _) => {
+            let responding = view.queryable().filter(|it| {
+                it.is_self || view.queries.reports.get(&it.id).is_some_and(|it| it.error.is_none())
+            });
+            format!(
+                "Open connections, as reported by {} of {} running nodes.",
+                responding.count(),
+                screen.summary.nodes_up
+            )
+            .into()
+        }
+        (ViewKind::Tree, _) => "The route that the gossip strategy computes for a write.".into(),
+        (ViewKind::Propagation, Some(propagation)) => html! {
+            <>{ "The route that the latest write to " }{ key_link(screen, &propagation.key) }{ format!(" took from {}.", propagation.write.0.node) }</>
+        },
+        (ViewKind::Propagation, None) if !view.has_facts() => {
+            "The connected node’s version does not record the route of a write.".into()
+        }
+        (ViewKind::Propagation, None) => "Write a key to see the route that the write takes.".into(),
+        (ViewKind::Matrix, _) => "Each row shows one node’s member list.".into(),
+        (ViewKind::Zones, _) => "Nodes by zone, with the round-trip time from the connected node.".into(),
+        _ => "Nodes by name.".into(),
+    };
+    html! { <>{ text }{ key }</> }
+}
