@@ -27,8 +27,12 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     } else if let Err(why) = page::check(project) {
         progress.print(&format!("  {why:#}; run `cargo xtask bundle` to build the current one"));
     }
-    if !arguments.iter().any(|argument| argument == "--nodes" || argument.starts_with("--nodes=")) {
+    let has = |flag: &str| arguments.iter().any(|argument| argument.split('=').next() == Some(flag));
+    if !has("--nodes") {
         command.args(["--nodes", "5"]);
+    }
+    if !["--scenario", "--manual", "--room"].into_iter().any(has) {
+        command.args(["--scenario", "sample"]);
     }
     exec(command.args(arguments))
 }

@@ -53,6 +53,16 @@ fn counter_scenario_converges_to_exact_sum() {
 }
 
 #[test]
+fn sample_scenario_adds_keys_and_services_to_a_cluster_of_any_size() {
+    let listen = free_ports(1);
+    let (_demo, mut out, _) = start_demo(&["--nodes", "1", "--listen", &listen, "--scenario", "sample"]);
+    read_to(&mut out, "Added sample keys");
+    let url = format!("http://{listen}");
+    assert_eq!(value(&["get", "shop/db/pool_size", "--json", "--url", &url])["value"], 20);
+    assert_eq!(value(&["services", "--json", "--url", &url])["services"].as_array().map(Vec::len), Some(3));
+}
+
+#[test]
 fn config_scenario_notifies_all_watchers() {
     let listen = free_ports(3);
     let (_demo, mut out, _) = start_demo(&["--nodes", "3", "--listen", &listen, "--scenario", "config"]);

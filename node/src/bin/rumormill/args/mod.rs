@@ -164,6 +164,8 @@ pub(crate) enum Scenario {
     Config,
     /// Nodes fail and recover, and every node reports the health of all services
     Health,
+    /// A few keys and services to explore
+    Sample,
 }
 
 #[derive(Debug, Clone, ClapArgs)]

@@ -1,5 +1,5 @@
-//! The demo scenarios: concurrent counter increments, configuration changes delivered to watchers, and
-//! service health during a node failure.
+//! The demo scenarios: concurrent counter increments, configuration changes delivered to watchers, service
+//! health during a node failure, and sample data.
 //!
 //! Scenarios use the HTTP API, so they work with both in-process nodes and child processes. The dashboard and
 //! the CLI can be used while a scenario runs.
@@ -46,7 +46,35 @@ pub(crate) async fn play(scenario: Scenario, cluster: &mut DemoCluster) -> anyho
         Scenario::Counter => counter(cluster).await,
         Scenario::Config => config(cluster).await,
         Scenario::Health => health(cluster).await,
+        Scenario::Sample => sample(cluster).await,
     }
+}
+
+/// Writes a few keys and registers three services, each on a different set of nodes.
+async fn sample(cluster: &DemoCluster) -> anyhow::Result<()> {
+    let clients = cluster.clients()?;
+    let settings = [
+        ("shop/banner", json!("Free delivery this week")),
+        ("shop/db/pool_size", json!(20)),
+        ("shop/db/url", json!("postgres://db.example:5432/shop")),
+        ("shop/features", json!({ "checkout": "v2", "dark_mode": true })),
+        ("search/timeout_ms", json!(250)),
+    ];
+    for (client, (key, value)) in clients.iter().cycle().zip(settings) {
+        let body = SetBody { value, ttl_ms: None, kind: SetKind::Register };
+        let _: EntryView = send(client, hyper::Method::PUT, &format!("keys/{key}"), &body).await?;
+    }
+    let _: CounterView =
+        send(&clients[0], hyper::Method::POST, "counters/shop/orders", &CounterBody { by: 42 }).await?;
+    for (name, port, first_node, count) in [("shop", 8080, 0, 3), ("search", 9200, 2, 2), ("db", 5432, 4, 1)]
+    {
+        for client in clients.iter().cycle().skip(first_node).take(count) {
+            let body = ServiceBody { name: name.to_owned(), port: Some(port), ..ServiceBody::default() };
+            let _: ServiceList = send(client, hyper::Method::POST, "services", &body).await?;
+        }
+    }
+    println!("Added sample keys under shop/ and search/, and the services shop, search and db.");
+    Ok(())
 }
 
 async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
@@ -156,7 +184,7 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
 async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     println!("Each node publishes the health of its service '{SERVICE}'; every node sees all of them.");
-    println!("The dashboard shows the health in its member list.");
+    println!("The dashboard shows the health on its Services tab.");
     for client in &clients {
         publish(client, Health::Up, "").await?;
     }
