@@ -124,4 +124,7 @@ pub struct ProblemExtension {
     /// `token-expired`, `token-revoked`, `code-invalid` or `code-unredeemed`. Absent if the request had no credential.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,
+    /// The name of the cluster, if the status is 401. `rumormill token --cluster` needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<Box<str>>,
 }

@@ -98,6 +98,11 @@ impl Authenticator {
         Self { node, proofs, protection, codes: Arc::default() }
     }
 
+    /// Returns the name of the cluster, if it has a key.
+    pub(super) fn cluster(&self) -> Option<&str> {
+        self.proofs.as_deref().map(Proofs::cluster)
+    }
+
     /// Admits or rejects a request. `nodes` returns the members' addresses and is called only if they are
     /// needed.
     pub(super) async fn admit(

@@ -192,7 +192,7 @@ async fn middleware(
     let mut response = match &caller {
         Err(refusal) if !is_probe => {
             access.log(refusal, node.as_ref().map(NodeHandle::id));
-            Failure::from(refusal.clone()).into_response()
+            Failure::from(refusal.clone()).with_cluster(authenticator.cluster()).into_response()
         }
         Ok(Caller { client_kind: ClientKind::Page(_), .. }) if is_preflight(&head.method, &head.headers) => {
             preflight(&head.headers)
@@ -202,7 +202,7 @@ async fn middleware(
                 caller.as_ref().map_or(Permissions::NOTHING, |caller| caller.permissions.clone());
             let refusal = permissions.check_request(&mut head).await.err();
             match refusal.or_else(|| wrong_node(&head.headers, node.as_ref())).or(not_ready) {
-                Some(refusal) => refusal.into_response(),
+                Some(refusal) => refusal.with_cluster(authenticator.cluster()).into_response(),
                 None if permissions.credential.is_some()
                     && !admit_connection(&head.extensions, permissions.has_key) =>
                 {
@@ -322,8 +322,8 @@ async fn fallback(page: Page, node: NodeId, request: Request) -> Response {
 fn no_such_route(uri: &Uri) -> Response {
     let detail = format!(
         "there is no route {}; the API routes are /api/v1/status, members, keys, keys/KEY, counters/NAME, \
-         sets/NAME, services, watch, config, join, leave, trace, minutes, incidents and openapi.json; other \
-         routes are /metrics, /healthz, /readyz, and the WebSockets /gossip and /observe",
+         sets/NAME, services, watch, history, rollback, config, join, leave, trace, minutes, incidents and \
+         openapi.json; other routes are /metrics, /healthz, /readyz, and the WebSockets /gossip and /observe",
         uri.path()
     );
     problem(StatusCode::NOT_FOUND, "no-such-route", "No such route", detail).into_response()

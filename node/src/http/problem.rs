@@ -38,6 +38,13 @@ impl Failure {
         self.1.reason = reason.map(Into::into);
         self
     }
+
+    /// Adds the cluster name to a 401 response, because a client needs it to create a token.
+    pub(super) fn with_cluster(mut self, cluster: Option<&str>) -> Self {
+        self.1.cluster =
+            cluster.filter(|_| self.0.status == StatusCode::UNAUTHORIZED.as_u16()).map(Into::into);
+        self
+    }
 }
 
 /// Creates an error response. `kind` is the stable kebab-case identifier that clients match on.

@@ -173,6 +173,11 @@ pub(crate) async fn ended(credential: Option<Credential>) {
 }
 
 impl Proofs {
+    /// Returns the cluster name for which the keys were derived.
+    pub(crate) fn cluster(&self) -> &str {
+        &self.cluster
+    }
+
     pub(crate) fn new(keys: &Keys, cluster: &str) -> Self {
         let (keys, revoked) = (watch::Sender::new(derived(keys, cluster)), watch::Sender::default());
         Self { cluster: cluster.to_owned(), keys, revoked, tls: watch::Sender::default() }

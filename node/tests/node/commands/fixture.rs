@@ -11,7 +11,7 @@ const RECIPES: &str = include_str!("../../../../docs/recipes.md");
 
 /// Returns the two code blocks in the section of `docs/recipes.md` whose title starts with `heading`.
 pub(super) fn recipe(heading: &str) -> [&'static str; 2] {
-    assert_eq!(RECIPES.matches("\n## ").count(), 5, "each recipe needs a test");
+    assert_eq!(RECIPES.matches("\n## ").count(), 6, "each recipe needs a test");
     let section = RECIPES.split("\n## ").find(|section| section.starts_with(heading)).expect("that heading");
     let blocks = section.split("```").skip(1).step_by(2).map(|it| it.split_once('\n').expect("lines").1);
     blocks.collect::<Vec<_>>().try_into().expect("two blocks")

@@ -174,6 +174,7 @@ async fn login_code_is_exchanged_once_for_a_token() {
     let code = made.code.expect("the cluster has a key");
     let answer = request_with(&node, &code, "GET", "/api/v1/status", "").await;
     check_problem(&answer, 401, "no-token", "rumormill token");
+    assert_eq!(answer.json()["cluster"], CLUSTER);
     let mut socket = observe(&node, &code).await.expect("the code is valid");
     let first: ServerMessage = serde_json::from_value(socket.json().await).expect("a message");
     let ServerMessage::Token { token, at: None } = first else { panic!("{first:?}") };
