@@ -26,6 +26,8 @@ pub struct Chart<'a> {
     pub range: TimeRange,
     /// The Unix time of time 0, if the axis shows the time of day.
     pub epoch_us: Option<u64>,
+    /// Whether the chart shows a recording, in which more nodes may have a write than are known to.
+    pub is_recording: bool,
     pub incidents: &'a [Incident],
     /// The fraction of running nodes that have the latest write at `now_us`; `None` if the simulation has
     /// been rewound.
@@ -69,6 +71,7 @@ impl<'a> Chart<'a> {
                 .then(|| view.spread.informed as f32 / view.spread.up as f32),
             range: view.range(),
             epoch_us: view.epoch_us(),
+            is_recording: view.replay.is_some(),
             incidents: view.replay.as_ref().map_or(&[], |recorded| &recorded.incidents),
             since_us: view.spread.since_us,
             theory: theory.filter(|_| view.shows_theory()).map(|line| line.points.as_slice()),
@@ -95,7 +98,8 @@ impl<'a> Chart<'a> {
         let samples = self.series.samples();
         let before = samples[..samples.partition_point(|sample| sample.at_us <= at_us)].last();
         if let Some(sample) = before.filter(|_| at_us <= self.known_us()) {
-            lines.push(format!("Have the write: {} of {}", group(sample.informed), group(sample.up)));
+            let have = if self.is_recording { "Known to have" } else { "Have" };
+            lines.push(format!("{have} the write: {} of {}", group(sample.informed), group(sample.up)));
         }
         let since_write =
             |points: &[(u64, f32)]| value_at(points, at_us.checked_sub(self.since_us?)?).map(percent);

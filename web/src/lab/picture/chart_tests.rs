@@ -24,6 +24,7 @@ fn chart(series: &Series, now_ms: u64) -> Chart<'_> {
         part_now: None,
         range: TimeRange { start_us: 0, span_us: 3_000_000 },
         epoch_us: None,
+        is_recording: false,
         incidents: &[],
         since_us: None,
         theory: None,

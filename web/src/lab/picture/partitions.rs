@@ -59,8 +59,8 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if arcs.len() < 2 {
         return Vec::new();
     }
-    // Extend each line beyond the node labels.
-    let length = layout.radius + layout.node_radius + 35.0;
+    // End each line before the node labels.
+    let length = layout.radius + layout.node_radius + 6.0;
     let borders = arcs.iter().map(|(start, ..)| (layout.center, layout.center.beside(*start, length)));
     vec![layer(Color::Down, 1.0, Ink::Stroke(3.0), Shapes::Lines(borders.collect()))]
 }
