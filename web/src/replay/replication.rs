@@ -45,10 +45,10 @@ pub(super) struct TrackedWrite {
     pub(super) receipts: Vec<Receipt>,
 }
 
-/// What it means that a node has no receipt for a write.
+/// The completeness of a node's receipts, which decides whether a missing receipt proves a missing write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Coverage {
-    /// Nothing: the node's receipts are not recorded.
+    /// The node's receipts are not recorded.
     None,
     /// The node's facts are complete since its start, which was no later than `since_us`.
     Complete { since_us: u64 },
