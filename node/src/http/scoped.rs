@@ -93,3 +93,19 @@ pub(super) async fn page<T: Send + 'static>(
     }
     Ok((all, None))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trust::Claims;
+    use rumormill_api::{MinuteView, Role};
+
+    #[test]
+    fn minutes_omit_the_size_of_the_store_for_a_limited_scope() {
+        let activity = MinuteView { writes: 3, ..MinuteView::default() };
+        let minutes = MinuteList { minutes: vec![MinuteView { keys: 2, store_bytes: 9, ..activity }] };
+        let limited = Claims::new(Role::Read).scoped(["app/"]).expect("a valid scope").scope;
+        assert_eq!(minutes.clone().within(&Scope::ALL), minutes);
+        assert_eq!(minutes.within(&limited).minutes, [activity]);
+    }
+}

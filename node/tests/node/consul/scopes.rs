@@ -1,6 +1,8 @@
 use super::{Agent, check_error, column, index};
 use crate::support::{CLUSTER, Response, node};
-use crate::trust::scopes::{INSIDE, OUTSIDE_PATHS, assert_no_leak, entries_outside, populate, scoped_token};
+use crate::trust::scopes::{
+    INSIDE, OUTSIDE_PATHS, assert_no_leak, authors, entries_outside, populate, scoped_token,
+};
 use rumormill_api::Role;
 use rumormill_node::trust::{Key, Keys};
 use serde_json::json;
@@ -56,6 +58,16 @@ async fn keys_outside_the_scope_cannot_be_read_or_changed() {
     assert_eq!(scoped.write("DELETE", "kv/app/?recurse", "").await, "true");
     assert_eq!(scoped.json("kv/?keys").await, json!(["web/b"]));
     assert_eq!(entries_outside(&scoped.node).await, before);
+}
+
+#[tokio::test]
+async fn history_names_the_token_of_a_write() {
+    let (unscoped, scoped, keys) = start().await;
+    scoped.put("kv/app/new", "1").await;
+    scoped.write("DELETE", "kv/app/new", "").await;
+    unscoped.put("kv/app/new", "2").await;
+    scoped.write("DELETE", "kv/app/?recurse", "").await;
+    assert_eq!(authors(&scoped.node, &keys, "app/new").await, ["deploy-bot", "", "deploy-bot", "deploy-bot"]);
 }
 
 #[tokio::test]

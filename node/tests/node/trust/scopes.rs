@@ -66,6 +66,13 @@ pub(crate) async fn entries_outside(node: &NodeHandle) -> Vec<EntryView> {
     entries
 }
 
+/// Returns the token names in the history of a key, newest first.
+pub(crate) async fn authors(node: &NodeHandle, keys: &Keys, key: &str) -> Vec<Value> {
+    let client = Client::new(&node.url()).expect("a URL").with_keys(keys, CLUSTER);
+    let history: Value = client.get(&format!("history/keys/{key}")).await.expect("the client has the key");
+    history["versions"].as_array().expect("a list").iter().map(|version| version["token"].clone()).collect()
+}
+
 #[track_caller]
 pub(crate) fn assert_no_leak(text: &str) {
     for leak in [SECRET, "\"app\"", "rumormill:revoked"] {
@@ -401,6 +408,22 @@ async fn observer_reads_and_writes_only_the_scope() {
         Observer::connect(&fixture.nodes[1], failover["token"]["token"].as_str().expect("a token")).await;
     let snapshot = observer.find(|message| message["snapshot"].is_object()).await;
     assert!(names(&snapshot["snapshot"]["entries"]).contains(&"web/later"));
+}
+
+#[tokio::test]
+async fn history_names_the_token_of_http_and_observer_writes() {
+    let fixture = Fixture::start().await;
+    fixture.send("PUT", "/api/v1/keys/app/new", &[], r#"{"value": 1}"#).await;
+    fixture.send("DELETE", "/api/v1/keys/app/new", &[], "").await;
+    let mut observer = Observer::connect(&fixture.nodes[0], &fixture.token).await;
+    observer.execute(json!({ "set": { "key": "app/new", "value": 2 } })).await;
+    assert_eq!(authors(&fixture.nodes[0], &fixture.keys, "app/new").await, ["deploy-bot"; 3]);
+
+    let failover = observer.find(|message| message["token"]["at"] == "n02").await;
+    let failover = failover["token"]["token"].as_str().expect("a token");
+    let mut observer = Observer::connect(&fixture.nodes[1], failover).await;
+    observer.execute(json!({ "set": { "key": "web/new", "value": 1 } })).await;
+    assert_eq!(authors(&fixture.nodes[1], &fixture.keys, "web/new").await, ["deploy-bot"]);
 }
 
 #[tokio::test]

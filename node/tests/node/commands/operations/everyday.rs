@@ -23,6 +23,11 @@ fn prefix_delete_removes_all_kinds_and_nothing_else() {
         2,
         "refusing to delete 101 keys with the prefix 'app/'",
     );
+    fixture.fails(
+        "rumormill del --prefix app/ --yes --token $(rumormill token --role read)",
+        1,
+        "stopped after deleting 0 of 101 keys",
+    );
     assert_eq!(key_count(&fixture, "app/"), 101);
     assert_eq!(fixture.run("rumormill del --prefix app/ --yes"), "101 keys deleted\n");
     assert_eq!(fixture.run("rumormill del --prefix app/"), "0 keys deleted\n");
