@@ -12,7 +12,8 @@ Roles (each includes the permissions of those above it):
   metrics  read /metrics
   read     read keys, members, services, configuration and trace
   write    write keys, publish services, join as a browser client
-  admin    change the configuration, join and leave, forget members, revoke tokens
+  admin    change the configuration, join and leave, forget members, revoke tokens,
+           read the history, roll back
 
 A token with --prefix can read members and services, but cannot publish services, read /metrics or join as a browser client.
 Nodes older than 0.2.0 reject a token with --name or --prefix.
