@@ -9,7 +9,9 @@ use super::dial::{credentials, parse_address, recents};
 use super::member::BrowserNode;
 use super::model::lab_copy;
 use super::model::link::{Link, Tab};
+use super::model::members;
 use super::model::queries::Demand;
+use super::model::summary::partition_warning;
 use super::msg::{Dismissal, Modal, Msg};
 use super::panel::connect::ADDRESS_ID;
 use super::session::{Session, clock_ms};
@@ -270,6 +272,11 @@ impl Live {
             return false;
         }
         self.session.poll(demand(&self.link));
+        if self.is_partition_dismissed {
+            // A later partition gets a new notice.
+            let rows = members::rows(&self.session.model.borrow(), now_ms);
+            self.is_partition_dismissed = partition_warning(&rows).is_some();
+        }
         let writes = self.session.model.borrow().writes_at(u64::MAX);
         if writes != self.store_revision.0 && now_ms >= self.store_revision.1 + HISTORY_MIN_MS {
             self.store_revision = (writes, now_ms);

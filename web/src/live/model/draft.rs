@@ -235,11 +235,11 @@ pub fn hint(draft: &Draft, view: &View) -> String {
         _ if is_blank && draft.key.trim().is_empty() => {
             "A value is a string or JSON: 12 is a number, and \"12\" is a string.".to_owned()
         }
-        Operation::Set if draft.content.is_empty() => "Saved as an empty string.".to_owned(),
+        Operation::Set if draft.content.is_empty() => "Will be saved as an empty string.".to_owned(),
         Operation::Set if draft.is_multi_value(view) => {
-            format!("Saved as {what}, which replaces all values.")
+            format!("Will be saved as {what}, which replaces all values.")
         }
-        Operation::Set => format!("Saved as {what}."),
+        Operation::Set => format!("Will be saved as {what}."),
         Operation::Insert if is_blank => "Enter an element.".to_owned(),
         Operation::Insert => format!("Added as {what}."),
     })
@@ -326,15 +326,15 @@ mod tests {
     fn hint_describes_the_value_that_will_be_written() {
         let set = |key: &str, value: &str| hint(&draft(Operation::Set, key, value), &View::default());
         assert!(set("", " ").starts_with("A value is a string or JSON"));
-        assert_eq!(set("k", ""), "Saved as an empty string.");
-        assert!(set("k", "1.10").starts_with("Saved as the number 1.1 "));
+        assert_eq!(set("k", ""), "Will be saved as an empty string.");
+        assert!(set("k", "1.10").starts_with("Will be saved as the number 1.1 "));
         let counter = holding(EntryView { kind: Kind::Counter, ..entry("k", 1) });
         assert_eq!(
             [Operation::Set, Operation::Increment]
                 .map(|operation| draft(operation, "k", "7").kind_mismatch(&counter).is_some()),
             [true, false]
         );
-        assert!(set("", "7").starts_with("Saved as a number."));
+        assert!(set("", "7").starts_with("Will be saved as a number."));
         let insert =
             |key: &str, element: &str| hint(&draft(Operation::Insert, key, element), &View::default());
         assert!(insert("", "").starts_with("A value is a string or JSON"));

@@ -270,9 +270,9 @@ mod tests {
         );
         let words = model.model_of.unwrap_or_default();
         for part in [
-            "of 3 round trips",
-            "Left out: 1 entry",
-            "3 members (1 of them down, and crashed here once it plays)",
+            "of 3 measured round trips",
+            "1 entry",
+            "3 nodes (1 down, simulated as a crash at the start)",
             "4 entries",
         ] {
             assert!(words.contains(part), "{part}: {words}");

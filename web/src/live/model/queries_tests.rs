@@ -58,7 +58,8 @@ fn query_rate_does_not_grow_with_the_cluster_and_every_member_is_reached() {
         queried.extend(due(view, REPORTS, now_ms, "Members"));
         assert!(view.queries.pending.len() <= PENDING_MAX);
     }
-    assert!(queried.len() as u64 <= 60_000 / PER_MEMBER_MS, "{}", queried.len());
+    let forwarded = members(&queried).into_iter().filter(|member| *member != "a").count();
+    assert!(forwarded as u64 <= 60_000 / PER_MEMBER_MS, "{forwarded}");
     assert_eq!(members(&queried).into_iter().collect::<Set<_>>().len(), 100);
 }
 

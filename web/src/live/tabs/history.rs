@@ -15,7 +15,7 @@ use serde_json::json;
 use yew::prelude::*;
 
 /// The number of recent changes that are listed.
-const CHANGES: usize = 15;
+const CHANGES: usize = 8;
 
 /// Maximum number of versions of one key that are listed. `rumormill history` lists all of them.
 const VERSIONS_MAX: usize = 50;

@@ -34,7 +34,10 @@ pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
                 <td class="live-event">{ event }</td>
                 <td>{ subject(screen, incident) }</td>
                 <td>{ format!("{duration}{separator}{outcome}") }</td>
-                <td class="live-detail">{ reason(incident) }<span class="muted">{ format!(" Seen by {}. ", incident.witness) }</span>{ changes_link(screen, incident) }</td>
+                <td class="live-detail">
+                    <p>{ reason(incident) }</p>
+                    <p class="muted">{ format!("Seen by {}. ", incident.witness) }{ changes_link(screen, incident) }</p>
+                </td>
             </tr>
         }
     };

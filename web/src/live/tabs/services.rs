@@ -71,14 +71,18 @@ fn service_row(screen: &Screen, service: &Service<'_>) -> Html {
     let mut nodes: Vec<_> = service.instances.iter().map(|instance| &instance.node).collect();
     rumormill_core::sort::sort_by(&mut nodes, |a, b| crate::format::natural_order(a.as_str(), b.as_str()));
     nodes.dedup();
-    let failing = service.instances.iter().filter(|instance| instance.health != Health::Up).take(NAMED_MAX);
-    let failure = |instance: &&InstanceView| {
+    let failing: Vec<_> = service.instances.iter().filter(|instance| instance.health != Health::Up).collect();
+    // Instances that fail on one node for the same reason share a line.
+    let groups = || failing.chunk_by(|a, b| a.node == b.node && a.reason == b.reason);
+    let unnamed: usize = groups().skip(NAMED_MAX).map(<[_]>::len).sum();
+    let failure = |group: &[&&InstanceView]| {
+        let (instance, count) = (group[0], (group.len() > 1).then(|| format!(" ({} instances)", group.len())));
         let why = if instance.reason.is_empty() {
             instance.health.as_str()
         } else {
             labels::untimed(&instance.reason)
         };
-        html! { <p>{ node_link(screen, &instance.node) }{ ": " }{ why }</p> }
+        html! { <p>{ node_link(screen, &instance.node) }{ count }{ ": " }{ why }</p> }
     };
     html! {
         <tr key={service.name} data-testid="live-service-row" data-service={service.name.to_owned()}>
@@ -86,8 +90,8 @@ fn service_row(screen: &Screen, service: &Service<'_>) -> Html {
             <td>{ cells::counts(service.counts) }</td>
             <td>{ some_of(nodes.iter().map(|node| node_link(screen, node)), 2 * NAMED_MAX) }</td>
             <td class="live-detail">
-                { for failing.map(failure) }
-                { (service.counts.failing() > NAMED_MAX).then(|| format!("and {} more", service.counts.failing() - NAMED_MAX)) }
+                { for groups().take(NAMED_MAX).map(failure) }
+                { (unnamed > 0).then(|| format!("and {unnamed} more")) }
             </td>
         </tr>
     }
