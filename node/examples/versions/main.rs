@@ -8,6 +8,7 @@ mod acks;
 mod commands;
 mod instances;
 mod nodes;
+mod tokens;
 mod updates;
 
 use anyhow::Context;
@@ -38,6 +39,7 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
     check("service instances in a mixed cluster", || {
         instances::released_nodes_relay_instances(released, current)
     })?;
+    check("new tokens on a released node", || tokens::released_node_rejects_claims(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");
