@@ -4,7 +4,6 @@ use super::{
     listener::Listener,
     page::{self, window},
 };
-use crate::browser::math::{cos, sin};
 use js_sys::Array;
 use std::{cell::RefCell, rc::Rc};
 use wasm_bindgen::{JsCast, JsValue, closure::Closure};
@@ -69,12 +68,6 @@ impl Canvas {
         self.move_to(x + radius, y);
         // `arc` fails only for a negative radius.
         let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), 0.0, std::f64::consts::TAU);
-    }
-
-    /// Adds a clockwise arc to the path.
-    pub fn arc(&self, x: f32, y: f32, radius: f32, start: f32, end: f32) {
-        self.move_to(x + radius * cos(start.into()) as f32, y + radius * sin(start.into()) as f32);
-        let _ = self.context.arc(x.into(), y.into(), radius.max(0.0).into(), start.into(), end.into());
     }
 
     pub fn rect(&self, x: f32, y: f32, width: f32, height: f32) {

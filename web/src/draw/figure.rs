@@ -13,10 +13,10 @@ use super::zones::{Discs, Zones};
 pub struct Cluster {
     pub names: Vec<String>,
     pub name_chars_max: usize,
-    /// For a live cluster, the node to which the dashboard is connected. Only this node's connections are
-    /// known.
+    /// For a live cluster, the node to which the dashboard is connected.
     pub observer: Option<u32>,
-    pub observer_links: Vec<(u32, u32)>,
+    /// For a live cluster, the connections that the nodes report.
+    pub connections: Vec<(u32, u32)>,
     pub tree: Option<BroadcastTree>,
     /// All nodes in the order of their positions in the broadcast tree, each with whether it currently
     /// forwards writes.
@@ -103,7 +103,7 @@ impl Figure {
 fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
     let layout = labels::ring(&labels::cut(&cluster.names, cluster.name_chars_max), width, height);
     match cluster.observer {
-        Some(_) => Figure::with_edges(layout, &cluster.observer_links),
+        Some(_) => Figure::with_edges(layout, &cluster.connections),
         None => Figure::with_edges(layout, &cluster.tree_edges()),
     }
 }

@@ -106,11 +106,6 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
                 canvas.line_to(to.x, to.y);
             }
         }
-        Shapes::Arcs(center, radius, arcs) => {
-            for (start, end) in arcs {
-                canvas.arc(center.x, center.y, *radius, *start, *end);
-            }
-        }
         Shapes::Path(points) | Shapes::Area(points) => {
             for (at, point) in points.iter().enumerate() {
                 if at == 0 {

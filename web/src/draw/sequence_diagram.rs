@@ -28,7 +28,7 @@ pub struct Diagram {
     pub now_us: u64,
     /// The length of time between the left and right edges of the diagram.
     pub window_us: u64,
-    /// Whether the time axis is labelled with absolute or relative times.
+    /// The format of the labels on the time axis.
     pub clock: Clock,
     pub size: (f32, f32),
     /// The top margin in pixels, reserved for text that is shown over the canvas.
@@ -80,12 +80,6 @@ pub enum Clock {
     Reads,
     /// The time axis is labelled with the time of day. The value is the Unix time of time 0, in microseconds.
     TimeOfDay(u64),
-    /// The time axis is labelled with times relative to the diagram's right edge. That edge is labelled
-    /// "now", or "then" if it shows a past time.
-    Ago {
-        /// Whether the diagram's right edge shows a past time instead of the present.
-        is_past: bool,
-    },
 }
 
 /// The bottom margin in pixels, reserved for the labels of the time axis.
@@ -217,12 +211,10 @@ impl Diagram {
         while self.window_us / step > most {
             step *= 2;
         }
-        // If the axis shows relative times, its ticks are counted back from the right edge and so do not
-        // move. If it shows absolute times, its ticks are at multiples of `step` and scroll as time advances.
+        // The ticks are at multiples of `step`, and scroll as time advances.
         let last_us = match self.clock {
             Clock::Reads => self.now_us / step * step,
             Clock::TimeOfDay(epoch_us) => self.now_us.saturating_sub((epoch_us % step + self.now_us) % step),
-            Clock::Ago { .. } => self.now_us,
         };
         let (mut ticks, mut words) = (Vec::new(), Vec::new());
         for count in 0..=self.window_us / step {
@@ -235,7 +227,6 @@ impl Diagram {
             let name = match self.clock {
                 Clock::Reads => time_label(at_us, step, None),
                 Clock::TimeOfDay(epoch_us) => time_label(at_us, step, Some(epoch_us)),
-                Clock::Ago { is_past } => ago(count * step, is_past),
             };
             words.push((Point::new(x, bottom + 12.0), name));
         }
@@ -400,16 +391,6 @@ fn step_us(window_us: u64) -> u64 {
     round_step(window_us.div_ceil(6))
 }
 
-/// Formats a label for the time axis that says how long ago a time was.
-fn ago(us: u64, is_past: bool) -> String {
-    match us {
-        0 if is_past => "then".to_owned(),
-        0 => "now".to_owned(),
-        us if us.is_multiple_of(1_000_000) => format!("−{} s", us / 1_000_000),
-        us => format!("−{:.1} s", us as f64 / 1e6),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -504,9 +485,5 @@ mod tests {
         assert_eq!(moment(1_250_000, 10_000), "1.250 s");
         assert_eq!(moment(1_200_000, 200_000), "1.2 s");
         assert_eq!(moment(2 * S, S), "2 s");
-        assert_eq!(
-            [ago(0, false), ago(0, true), ago(2 * S, false), ago(500_000, false)],
-            ["now", "then", "−2 s", "−0.5 s"]
-        );
     }
 }

@@ -56,8 +56,6 @@ pub enum Shapes {
     /// Diagonal crosses, given by half of their common width and the centre of each.
     Crosses(f32, Vec<Point>),
     Lines(Vec<(Point, Point)>),
-    /// Circular arcs, given by their common centre, their common radius, and the start and end angle of each.
-    Arcs(Point, f32, Vec<(f32, f32)>),
     /// A polyline.
     Path(Vec<Point>),
     /// A polygon.
@@ -86,7 +84,6 @@ impl Shapes {
                 places.is_empty()
             }
             Self::Lines(lines) => lines.is_empty(),
-            Self::Arcs(_, _, arcs) => arcs.is_empty(),
             Self::Path(points) | Self::Area(points) => points.is_empty(),
             Self::Boxes(boxes) => boxes.is_empty(),
             Self::Words(_, words) => words.is_empty(),

@@ -140,7 +140,7 @@ fn outline(shapes: &Shapes) -> String {
                 add(format_args!("M{} {}H{}V{}H{}z", from.x, from.y, to.x, to.y, from.x));
             }
         }
-        Shapes::Arcs(..) | Shapes::Path(_) | Shapes::Area(_) | Shapes::Words(..) => {}
+        Shapes::Path(_) | Shapes::Area(_) | Shapes::Words(..) => {}
     }
     path
 }

@@ -88,12 +88,6 @@ impl ViewKind {
         Self::all().nth(key.parse::<usize>().ok()?.checked_sub(1)?)
     }
 
-    /// Returns `true` if the view is drawn on a canvas in every section. Matrix views are not, because the
-    /// Live section renders its matrix as an HTML table.
-    pub fn is_drawn(self) -> bool {
-        matches!(self.form(), Form::Positions | Form::Lanes)
-    }
-
     pub fn has_positions(self) -> bool {
         matches!(self.form(), Form::Positions)
     }

@@ -25,7 +25,6 @@ pub enum IconName {
     Close,
     Dice,
     Link,
-    Eye,
     Share,
     Save,
     Open,
@@ -68,9 +67,6 @@ impl IconName {
             Self::Dice => "M2.5 2.5h11v11h-11zM5.4 5.4v.1M10.6 5.4v.1M8 8v.1M5.4 10.6v.1M10.6 10.6v.1",
             Self::Link => {
                 "M6.6 9.4a2.6 2.6 0 0 0 3.7 0l2.3-2.3a2.6 2.6 0 0 0-3.7-3.7M9.4 6.6a2.6 2.6 0 0 0-3.7 0L3.4 8.9a2.6 2.6 0 0 0 3.7 3.7"
-            }
-            Self::Eye => {
-                "M1.5 8C3 5 5.3 3.5 8 3.5S13 5 14.5 8C13 11 10.7 12.5 8 12.5S3 11 1.5 8zM8 6a2 2 0 1 0 0 4a2 2 0 1 0 0-4"
             }
             Self::Share => "M8 10V2M5 4.6L8 1.8l3 2.8M3 8.5v5h10v-5",
             Self::Save => "M8 2v8M5 7.4l3 2.8 3-2.8M3 11v2.5h10V11",

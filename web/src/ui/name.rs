@@ -1,87 +1,10 @@
-//! A searchable list that shows more rows on demand and keeps names on one line.
+//! Renders user-chosen names, which may be long or contain right-to-left text.
 
-use super::button::{Button, ButtonKind};
-use super::notice::Empty;
-use super::table::{Column, Table};
-use crate::browser::element;
-use crate::format::group;
 use yew::prelude::*;
-
-/// The number of rows shown initially, and added by each click on "Show more".
-const ROWS: usize = 200;
-
-/// The search field is hidden for lists with at most this many rows.
-const UNSEARCHED_MAX: usize = 8;
 
 /// The number of trailing characters that stay visible when a long name is shortened. Names often share a
 /// prefix, so their ends distinguish them.
 const TAIL: usize = 13;
-
-/// The state of a searchable list: the search text, and the number of rows to show.
-#[derive(Debug)]
-pub struct List {
-    /// The table's `data-testid`. The search field and the "Show more" button append `-search` and `-more` to
-    /// it.
-    testid: &'static str,
-    state: UseStateHandle<(String, usize)>,
-    letters: String,
-}
-
-#[hook]
-pub fn use_list(testid: &'static str) -> List {
-    let state = use_state(|| (String::new(), ROWS));
-    List { testid, letters: state.0.trim().to_lowercase(), state }
-}
-
-impl List {
-    /// Renders the search field for a list of `rows` rows.
-    pub fn search(&self, rows: usize, label: &'static str) -> Html {
-        let state = self.state.clone();
-        let oninput = Callback::from(move |event: InputEvent| state.set((element::value(&event), ROWS)));
-        html! {
-            if rows > UNSEARCHED_MAX || !self.state.0.is_empty() {
-                <input class="input panel-filter" type="search" placeholder="Search" aria-label={label} value={self.state.0.clone()}
-                    {oninput} data-testid={format!("{}-search", self.testid)} autocomplete="off" spellcheck="false" />
-            }
-        }
-    }
-
-    /// Returns `true` if any of `texts` contains the user's search text, ignoring case.
-    pub fn finds(&self, texts: &[&str]) -> bool {
-        self.letters.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.letters))
-    }
-
-    /// Renders the rows in `found`, which matched the search, as a table. Rows beyond the current limit are
-    /// hidden behind a "Show more" button.
-    pub fn table<R>(
-        &self,
-        caption: &'static str,
-        columns: Vec<Column>,
-        mut found: impl Iterator<Item = R>,
-        row: impl FnMut(R) -> Html,
-    ) -> Html {
-        let rows = found.by_ref().take(self.state.1).map(row).collect();
-        self.framed(caption, columns, rows, found.count())
-    }
-
-    fn framed(&self, caption: &'static str, columns: Vec<Column>, rows: Vec<Html>, left: usize) -> Html {
-        if rows.is_empty() {
-            let title = format!("No results for “{}”", self.state.0);
-            return html! { <Empty {title}><p>{ "Try a shorter search." }</p></Empty> };
-        }
-        let state = self.state.clone();
-        let onclick = Callback::from(move |()| state.set((state.0.clone(), state.1 + ROWS)));
-        html! {
-            <>
-                <Table {caption} {columns} testid={self.testid}>{ for rows }</Table>
-                if left > 0 {
-                    <Button label={format!("Show more ({} remaining)", group(left as u64))} kind={ButtonKind::Quiet}
-                        testid={format!("{}-more", self.testid)} {onclick} />
-                }
-            </>
-        }
-    }
-}
 
 /// Renders a name on one line, eliding the middle if it does not fit.
 pub fn one_line(name: &str) -> Html {

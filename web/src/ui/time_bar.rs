@@ -81,12 +81,6 @@ impl TimeBar {
     }
 }
 
-/// Renders the playback timeline: the small chart `curve`, with a time [`slider`] and event markers (see
-/// [`mark`]) drawn over it.
-pub fn scale(curve: Html, slider: Html, marks: Html) -> Html {
-    html! { <div class="course">{ curve }{ slider }<div class="course-marks" aria-hidden="true">{ marks }</div></div> }
-}
-
 /// Renders a slider from 0 to `max`. `spoken` is the value text for screen readers.
 pub fn slider(
     testid: &'static str,

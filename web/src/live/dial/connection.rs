@@ -1,4 +1,4 @@
-//! The state machine of the connection to the observed node: dialling, reconnect backoff and timeouts. It
+//! The state machine of the connection to the connected node: dialling, reconnect backoff and timeouts. It
 //! uses no socket, clock or random number generator; the caller passes in the time and the random values.
 
 use crate::live::dial::address::NodeAddress;
@@ -108,7 +108,7 @@ pub enum Action {
     Close,
 }
 
-/// The connection to the observed node, including its reconnect attempts.
+/// The connection to the connected node, including its reconnect attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connection {
     address: Option<NodeAddress>,

@@ -1,4 +1,4 @@
-//! Selects the member to fail over to when the observed node is unresponsive. The caller supplies the
+//! Selects the member to fail over to when the connected node is unresponsive. The caller supplies the
 //! candidates and the time, and makes the connection.
 
 use rumormill_core::{NodeId, ordered::Set};
@@ -25,7 +25,7 @@ impl Failover {
         *self = Self::default();
     }
 
-    /// Records that the observed node is responsive. If this completes a failover, returns the node that
+    /// Records that the connected node is responsive. If this completes a failover, returns the node that
     /// it replaced.
     pub(in crate::live) fn on_message(&mut self, node: &NodeId) -> Option<NodeId> {
         let lost = self.lost.take().filter(|lost| lost != node);

@@ -166,7 +166,7 @@ impl Graph {
         if *kind == ViewKind::Zones {
             cluster.zones = zones::groups(&view, &screen.rows);
         }
-        self.connections.clone_from(&cluster.observer_links);
+        self.connections.clone_from(&cluster.connections);
         self.fills = screen.rows.iter().map(|row| fill(row, &view, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
         self.is_changed = true;

@@ -52,7 +52,7 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
         names: rows.iter().map(|row| row.id.as_str().to_owned()).collect(),
         name_chars_max: 16,
         observer,
-        observer_links: connections(view, rows),
+        connections: connections(view, rows),
         tree,
         tree_order: nodes.into_iter().chain(clients).map(|at| (at, forwards(at))).collect(),
         parents: (0..).zip(rows).map(parent).collect(),

@@ -26,7 +26,7 @@ pub struct Join {
     pub badge: String,
     /// The gossip addresses of the seed nodes, in order of preference.
     pub at: Vec<String>,
-    /// The gossip settings, copied from the observed node.
+    /// The gossip settings, copied from the connected node.
     pub tuning: Tuning,
     /// Pairs of an address in `at` and its access token, for the addresses that have one.
     pub tokens: Vec<(String, String)>,

@@ -11,7 +11,7 @@ pub enum Edit {
     Added,
 }
 
-/// Returns the lines of both texts in order, each with its edit. `None` stands for a missing value.
+/// Returns the lines of both texts in order, each with its edit. `None` means a missing value.
 pub fn lines<'a>(old: Option<&'a str>, new: Option<&'a str>) -> Vec<(Edit, &'a str)> {
     let [old, new] = [old, new].map(|text| text.iter().flat_map(|text| text.split('\n')).collect::<Vec<_>>());
     let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();

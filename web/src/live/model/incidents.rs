@@ -21,7 +21,7 @@ pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
 
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
 pub fn distinct<'a>(all: impl Iterator<Item = Witnessed<'a>>, own: &[IncidentView]) -> Vec<Witnessed<'a>> {
-    // An incident counts as ongoing only if the observed node also reports it as ongoing.
+    // An incident counts as ongoing only if the connected node also reports it as ongoing.
     let is_confirmed = |it: &IncidentView| {
         own.iter().any(|own| is_ongoing(own) && is_same_subject(own, it) && own.state == it.state)
     };

@@ -1,4 +1,4 @@
-//! Builds a simulation that approximates the observed cluster: the same members, the observed node's
+//! Builds a simulation that approximates the observed cluster: the same members, the connected node's
 //! configuration and data, and the measured latency. A real network can behave differently from this model.
 
 use crate::format::counted;
@@ -89,7 +89,7 @@ struct NodeMap<'a> {
     names: Vec<&'a NodeId>,
     /// The simulated nodes whose members are down.
     down: Vec<u32>,
-    /// The simulated nodes whose members are active and can therefore write. The observed node is first.
+    /// The simulated nodes whose members are active and can therefore write. The connected node is first.
     up: Vec<u32>,
 }
 
@@ -97,7 +97,7 @@ impl<'a> NodeMap<'a> {
     fn of(view: &'a View) -> Self {
         let is_there = |status: Status| status.is_active() || status == Status::Down;
         let there = view.members.values().filter(|member| is_there(member.view.status));
-        // Sort the observed node first, so that truncating a large cluster never removes it.
+        // Sort the connected node first, so that truncating a large cluster never removes it.
         let mut there: Vec<_> = there.collect();
         sort_by(&mut there, |a, b| b.view.is_self.cmp(&a.view.is_self));
         there.truncate(NODES_MAX as usize);
@@ -271,7 +271,7 @@ mod tests {
         let words = model.model_of.unwrap_or_default();
         for part in [
             "of 3 measured round trips",
-            "1 entry",
+            "Omitted: 1 entry",
             "3 nodes (1 down, simulated as a crash at the start)",
             "4 entries",
         ] {

@@ -1,4 +1,4 @@
-//! Computes the observed node's traffic rates from its cumulative counters. There is one sample per second of
+//! Computes the connected node's traffic rates from its cumulative counters. There is one sample per second of
 //! the node's clock. Seconds that were not observed are gaps, and are not interpolated.
 
 use rumormill_api::Totals;

@@ -66,7 +66,7 @@ impl Gathering {
         now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.replies.values().all(Option::is_some)
     }
 
-    /// Returns the recording in the trace file format. `through` is the observed node.
+    /// Returns the recording in the trace file format. `through` is the connected node.
     ///
     /// # Errors
     /// Returns a message for the user if no member returned any records.
@@ -107,7 +107,7 @@ impl Gathering {
     }
 }
 
-/// Returns the record's timestamp on the observed node's clock.
+/// Returns the record's timestamp on the connected node's clock.
 fn here(past: &PastView, record: &TraceRecord) -> Instant {
     Instant::from_micros(past.here_us(record.at.as_micros()))
 }

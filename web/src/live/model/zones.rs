@@ -1,4 +1,4 @@
-//! Groups members by zone, and computes the round-trip time from the observed node to each zone.
+//! Groups members by zone, and computes the round-trip time from the connected node to each zone.
 
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
@@ -9,7 +9,7 @@ use crate::runs::band::median;
 use rumormill_api::MemberView;
 use rumormill_core::sort::sort;
 
-/// The zone tag that is assumed until the observed node reports its configured one.
+/// The zone tag that is assumed until the connected node reports its configured one.
 const TAG: &str = "zone";
 
 /// Number of recent round trips to a zone from which the displayed median is computed.

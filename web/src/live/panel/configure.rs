@@ -89,7 +89,7 @@ enum Msg {
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub(in crate::live) struct ConfigureProps {
     pub screen: Rc<Screen>,
-    /// The members that can be configured, with the observed node first.
+    /// The members that can be configured, with the connected node first.
     pub members: Vec<NodeId>,
     pub onclose: Callback<()>,
 }

@@ -76,7 +76,8 @@ fn service_row(screen: &Screen, service: &Service<'_>) -> Html {
     let groups = || failing.chunk_by(|a, b| a.node == b.node && a.reason == b.reason);
     let unnamed: usize = groups().skip(NAMED_MAX).map(<[_]>::len).sum();
     let failure = |group: &[&&InstanceView]| {
-        let (instance, count) = (group[0], (group.len() > 1).then(|| format!(" ({} instances)", group.len())));
+        let (instance, count) =
+            (group[0], (group.len() > 1).then(|| format!(" ({} instances)", group.len())));
         let why = if instance.reason.is_empty() {
             instance.health.as_str()
         } else {
