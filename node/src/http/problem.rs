@@ -25,7 +25,7 @@ pub(super) const BODY_BYTES_MAX: usize = 8 * rumormill_core::store::VALUE_BYTES_
 
 /// An error response.
 #[derive(Debug)]
-pub(crate) struct Failure(Problem, ProblemExtension);
+pub(crate) struct Failure(Problem, Box<ProblemExtension>);
 
 impl Failure {
     /// Returns the human-readable description.
@@ -62,7 +62,7 @@ pub(crate) fn problem(
             detail: detail.into(),
             current: None,
         },
-        ProblemExtension::default(),
+        Box::default(),
     )
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn no_such_service(name: &str) -> Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, Json(Extended::new(self.0, self.1))).into_response();
+        let mut response = (status, Json(Extended::new(self.0, *self.1))).into_response();
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         if status == StatusCode::SERVICE_UNAVAILABLE {
