@@ -184,6 +184,11 @@ pub fn when(at_us: u64, now_us: u64) -> String {
     }
 }
 
+/// Removes the timestamp that a health check puts before its output, for tables that have a time column.
+pub fn untimed(output: &str) -> &str {
+    output.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map_or(output, |(_, rest)| rest)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -297,6 +297,8 @@ impl Live {
             .node
             .clone()
             .filter(|node| self.session.connection().address().is_none() || !is_current(node));
+        // After a failover, older entries of the browser's history name the failed node.
+        let node = node.filter(|node| !self.is_inactive(node));
         if link.tab != self.link.tab {
             page::to_top();
         }

@@ -26,6 +26,17 @@ impl Live {
         members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
     }
 
+    /// Returns `true` if the connected node reports that the member at `address` is down or has left.
+    pub(super) fn is_inactive(&self, address: &str) -> bool {
+        let (view, address) = (self.session.model.borrow(), parse_address(address).ok());
+        let inactive = view.members().filter(|member| !member.status.is_active());
+        let mut addresses = inactive.filter_map(|member| member.address.as_ref());
+        view.is_current()
+            && addresses.any(|advertised| {
+                parse_address(self.reached.get(advertised).unwrap_or(advertised)).ok() == address
+            })
+    }
+
     /// Returns to the previous node if connecting to the chosen one has failed. If the chosen node only needs a
     /// credential, the user can sign in there instead.
     pub(super) fn return_after_failed_switch(&mut self, ctx: &Context<Self>) {

@@ -24,6 +24,7 @@ use crate::format::{set_zone, zone};
 use crate::share::dialog as share;
 use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Tone};
 use rumormill_api::{Protection, Role};
+use rumormill_core::Status;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -166,8 +167,9 @@ impl Live {
             notice("Different cluster".into(), text, "live-other-cluster", Dismissal::OtherCluster)
         });
         let failover = self.failed_over.as_ref().zip(view.node()).map(|((lost, _), own)| {
+            let has_left = view.members.get(lost).is_some_and(|member| member.view.status == Status::Left);
             notice(
-                format!("{lost} is not responding"),
+                format!("{lost} {}", if has_left { "has left the cluster" } else { "is not responding" }),
                 format!("The dashboard has switched to {own}."),
                 "live-failover",
                 Dismissal::Failover,

@@ -70,7 +70,10 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
                     continue;
                 }
                 let separator = if reason.is_empty() { "" } else { ": " };
-                (severity, format!("Service {name} {state} on {node}{separator}{reason}"))
+                (
+                    severity,
+                    format!("Service {name} {state} on {node}{separator}{}", crate::format::untimed(reason)),
+                )
             }
             _ => continue,
         };

@@ -3,7 +3,8 @@
 //! Each category has its own capacity, so that a flood of writes cannot evict a node failure. Messages and
 //! rounds are not listed; Replay shows them.
 
-use crate::live::model::labels::{Severity, untimed};
+use crate::format::untimed;
+use crate::live::model::labels::Severity;
 use rumormill_core::sort::sort_by;
 use rumormill_core::store::{ChangeCause, Fact, FactRecord};
 use rumormill_core::{Event, Health, Kind, NodeId, Status, TraceEvent, TraceRecord, Writer};

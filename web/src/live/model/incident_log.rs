@@ -3,9 +3,9 @@
 //! The connected node has no record of the time before it started, or of its own outages. The two other
 //! members with the longest uptime fill these gaps.
 
-use crate::format::{age, at_least, natural_order};
+use crate::format::{age, at_least, natural_order, untimed};
 use crate::live::model::incidents::{self, NODE_LOST, is_absence_of, is_instant, is_ongoing};
-use crate::live::model::labels::{Severity, untimed};
+use crate::live::model::labels::Severity;
 use rumormill_api::IncidentView;
 use rumormill_core::{NodeId, sort::sort_by};
 

@@ -36,8 +36,3 @@ pub fn kind(kind: Kind) -> &'static str {
         Kind::Set => "set",
     }
 }
-
-/// Removes the timestamp that a health check puts before its output, for tables that have a time column.
-pub fn untimed(output: &str) -> &str {
-    output.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map_or(output, |(_, rest)| rest)
-}

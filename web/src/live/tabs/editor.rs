@@ -31,6 +31,10 @@ struct State {
     loaded: (Option<String>, Option<String>),
     /// Whether the editor has sent a write and will select its key once it has succeeded.
     is_saving: bool,
+    /// The unsaved drafts of other keys. `None` is the form for a new key.
+    set_aside: Vec<(Option<String>, Draft)>,
+    /// The latest request that had completed when the selection changed. Its outcome is shown only for its own key.
+    seen_request: Option<u64>,
 }
 
 #[component]
@@ -68,7 +72,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             }
         })
     };
-    let (State { draft, error, .. }, view) = (&*state.get(), screen.view());
+    let (State { draft, error, seen_request, .. }, view) = (&*state.get(), screen.view());
     // A double click or an auto-repeated Enter must not confirm a warning.
     let (is_warned, is_multiline) = (error.is_some(), draft.operation == Operation::Set);
     let onkeydown = Callback::from(move |event: KeyboardEvent| {
@@ -82,17 +86,27 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             event.prevent_default();
         }
     });
+    let is_new = screen.link.key.as_ref().is_none_or(|key| view.entries_of(key).next().is_none());
+    let replaced = view
+        .register(&draft.effective_key(&view))
+        .filter(|_| is_new && draft.is_edited && draft.operation == Operation::Set);
+    let on_discard = {
+        let state = state.clone();
+        Callback::from(move |()| {
+            state.change(|state| (state.draft.is_edited, state.loaded.1) = (false, Some(String::new())))
+        })
+    };
     let (kind, label, verb) = match draft.operation {
+        Operation::Set if replaced.is_some() => ("register", "Value", "Overwrite"),
         Operation::Set => ("register", "Value", "Save"),
         Operation::Increment => ("counter", "Amount", "Increment"),
         Operation::Insert => ("set", "Element", "Add"),
     };
     let left_s = draft.left_ms(&view, clock_ms()).map(|ms| ms.div_ceil(1_000).to_string());
-    let is_new = screen.link.key.as_ref().is_none_or(|key| view.entries_of(key).next().is_none());
     // After a validation error, the previous request's outcome would look like success.
     let is_listed = |(at, request): &(usize, &WriteRequest)| {
         let is_relevant =
-            screen.link.key.as_deref().is_none_or(|key| key == request.command.key()) || !request.is_done();
+            screen.link.key.as_deref() == Some(request.command.key()) || *seen_request != Some(request.id);
         (*at == 0 && error.is_none() && is_relevant)
             || matches!(request.outcome, Outcome::Pending | Outcome::Unknown)
     };
@@ -122,11 +136,15 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                 }
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!screen.can_write} testid="live-write-send"
                     title={is_multiline.then_some("Save (Ctrl+Enter)")} />
+                if draft.is_edited && !is_new && is_multiline {
+                    <Button label="Discard changes" kind={ButtonKind::Quiet} testid="live-discard" onclick={on_discard} />
+                }
                 if let Some(error) = error {
                     <p class="field-error" id="live-write-help" role="alert" data-testid="live-write-error">{ error }</p>
                 } else {
                     <p class="field-hint" id="live-write-help">
                         { match screen.can_write {
+                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&shown(&entry.value))),
                             true => hint(draft, &view),
                             false if screen.claims.role < Role::Write => "Writing needs the role write or admin.".to_owned(),
                             false => "Writing needs a connection.".to_owned(),
@@ -151,8 +169,8 @@ fn submit(state: &Latest<State>, screen: &Screen) {
     write.into_iter().for_each(|write| screen.on.emit(Msg::Write(write)));
 }
 
-/// Loads the selected key into the editor when the selection changes, and when its value changes unless the user
-/// has unsaved input. Selects a key that the editor has just written.
+/// Loads the selected key, or its unsaved draft, when the selection changes. Reloads it when its value changes, unless
+/// the user has unsaved input. Selects a key that the editor has just written.
 fn follow_selection(state: &Latest<State>, screen: &Screen) {
     let (view, key) = (screen.view(), &screen.link.key);
     if screen.link.tab != Tab::Keys {
@@ -184,7 +202,20 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
     if is_outdated(&state.get()) {
         let mut draft = entry.map(|entry| Draft::editing(entry, screen.now_us)).unwrap_or_default();
         draft.set_key(key.clone().unwrap_or_default(), &view);
-        state.change(|state| (state.draft, state.error, state.loaded) = (draft, None, current));
+        let completed = view.requests.iter().next().filter(|request| !request.is_pending());
+        state.change(|state| {
+            let previous = std::mem::replace(&mut state.draft, draft);
+            if state.loaded.0 != *key {
+                if previous.is_edited && !state.is_saving {
+                    state.set_aside.push((state.loaded.0.take(), previous));
+                }
+                if let Some(at) = state.set_aside.iter().position(|(other, _)| other == key) {
+                    state.draft = state.set_aside.swap_remove(at).1;
+                }
+                (state.is_saving, state.seen_request) = (false, completed.map(|request| request.id));
+            }
+            (state.error, state.loaded) = (None, current);
+        });
     }
 }
 

@@ -122,7 +122,10 @@ pub(super) fn RecentChanges(ScreenProps { screen }: &ScreenProps) -> Html {
     });
     let actions =
         html! { <>{ before_us.map(|_| link("Latest", None)) }{ older.map(|us| link("Older", Some(us))) }</> };
-    html! { <Panel {title} testid="live-changes" {actions}>{ content }</Panel> }
+    let omitted = note(
+        "Counters, sets and values with a TTL have no history. The event table lists their recent changes.",
+    );
+    html! { <Panel {title} testid="live-changes" {actions}>{ content }{ omitted }</Panel> }
 }
 
 /// Renders a version's time, state, value, node and token.

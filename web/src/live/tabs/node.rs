@@ -62,7 +62,7 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
         screen.view().has_facts().then(|| format!("{member}/leave"))
     };
     let leave = leave_route.filter(|_| address.is_some()).and_then(|route| request("POST", route));
-    let forget = request("DELETE", member).filter(|_| row.health == Health::Down);
+    let forget = request("DELETE", member).filter(|_| matches!(row.health, Health::Down | Health::Left));
     html! {
         <>
             if let Some(address) = address.filter(|_| !row.is_self) {
@@ -71,7 +71,7 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
             }
             if let Some(action) = leave {
                 <Confirm label="Leave" question={format!("Make {id} leave the cluster?")} testid="live-leave" {action}>
-                    <p>{ "The node hands off its writes, deregisters its services and exits. To bring it back, start it again." }</p>
+                    <p>{ "The node hands off its writes and exits. Its instances are listed as down until you start it again or forget it." }</p>
                 </Confirm>
             }
             if let Some(action) = forget {

@@ -60,7 +60,7 @@ fn figures(screen: &Screen) -> Html {
             { figure(Tab::Services, "instances", "instances passing", of(instances.passing, instances.total()),
                 tone(instances.severity(), good_if(instances.total() > 0, Tone::Still))) }
             { figure(Tab::Nodes, "sync", "running nodes in sync", of(summary.nodes_in_sync, summary.nodes_up), sync_tone) }
-            { figure(Tab::Events, "incidents", "open incidents", open, tone(worst.unwrap_or(Severity::Info), Tone::Good)) }
+            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(worst.unwrap_or(Severity::Info), Tone::Good)) }
         </div>
     }
 }

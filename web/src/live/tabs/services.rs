@@ -2,7 +2,7 @@
 
 use super::key_list::search_field;
 use super::overview::sample_offer;
-use crate::format::counted;
+use crate::format::{counted, untimed};
 use crate::live::model::labels;
 use crate::live::model::link::Tab;
 use crate::live::model::services::{self, Service};
@@ -78,11 +78,8 @@ fn service_row(screen: &Screen, service: &Service<'_>) -> Html {
     let failure = |group: &[&&InstanceView]| {
         let (instance, count) =
             (group[0], (group.len() > 1).then(|| format!(" ({} instances)", group.len())));
-        let why = if instance.reason.is_empty() {
-            instance.health.as_str()
-        } else {
-            labels::untimed(&instance.reason)
-        };
+        let why =
+            if instance.reason.is_empty() { instance.health.as_str() } else { untimed(&instance.reason) };
         html! { <p>{ node_link(screen, &instance.node) }{ count }{ ": " }{ why }</p> }
     };
     html! {
