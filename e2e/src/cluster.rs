@@ -1,6 +1,6 @@
 //! Starts a cluster of real nodes on loopback with `rumormill demo`.
 
-use crate::{child::Guard, settings, timing, wait::until};
+use crate::{child::Guard, server::shell, settings, timing, wait::until};
 use serde_json::Value;
 use std::{
     net::{Ipv4Addr, TcpListener},
@@ -9,7 +9,7 @@ use std::{
 };
 
 /// Maximum startup time of a node. It allows for a machine that is also compiling.
-const START_LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const START_LIMIT: Duration = Duration::from_secs(30);
 
 /// The range of ports that nodes listen on, as its first port and its length.
 const PORT_LEAST: u16 = 12_000;
@@ -25,6 +25,8 @@ pub struct Cluster {
     first_port: u16,
     nodes: u16,
     http: reqwest::Client,
+    /// The admin token for the requests of the test, if the cluster has a key.
+    token: Option<String>,
 }
 
 impl Cluster {
@@ -34,7 +36,7 @@ impl Cluster {
     /// # Panics
     /// Panics if the process cannot be started, exits, or does not respond in time.
     pub async fn demo(nodes: u16, arguments: &[&str]) -> Self {
-        Self::with_key(nodes, &[arguments, &["--insecure"]].concat()).await
+        Self::start(nodes, &[arguments, &["--insecure"]].concat()).await
     }
 
     /// Like [`Cluster::demo`], but with a cluster key, which is the default for users.
@@ -42,6 +44,11 @@ impl Cluster {
     /// # Panics
     /// See [`Cluster::demo`].
     pub async fn with_key(nodes: u16, arguments: &[&str]) -> Self {
+        let cluster = Self::start(nodes, arguments).await;
+        Self { token: Some(shell("rumormill token --role admin")), ..cluster }
+    }
+
+    async fn start(nodes: u16, arguments: &[&str]) -> Self {
         timing::count();
         let first_port = consecutive_ports(nodes);
         let listen = format!("127.0.0.1:{first_port}");
@@ -49,7 +56,7 @@ impl Cluster {
         command.args(["demo", "--no-open", "--nodes", &nodes.to_string(), "--listen", &listen]);
         command.env("RUMORMILL_PAGE", settings::dist());
         let guard = Guard::start("rumormill demo", command.args(arguments));
-        let mut cluster = Self { guard, first_port, nodes, http: reqwest::Client::new() };
+        let mut cluster = Self { guard, first_port, nodes, http: reqwest::Client::new(), token: None };
         for node in 0..nodes {
             let healthz = format!("{}healthz", cluster.url(node));
             let http = cluster.http.clone();
@@ -85,7 +92,7 @@ impl Cluster {
 
     /// Sends `GET /api/v1/{path}` to a node. Returns `None` unless the request succeeds.
     pub async fn get(&self, node: u16, path: &str) -> Option<Value> {
-        let answer = self.http.get(self.api(node, path)).send().await.ok()?;
+        let answer = self.request(node, reqwest::Method::GET, path).send().await.ok()?;
         answer.error_for_status().ok()?.json().await.ok()
     }
 
@@ -95,20 +102,24 @@ impl Cluster {
     /// # Panics
     /// Panics if the node does not respond.
     pub async fn send(&self, node: u16, method: reqwest::Method, path: &str, body: &Value) -> (u16, String) {
-        let request = self.http.request(method, self.api(node, path)).json(body);
+        let request = self.request(node, method, path).json(body);
         let answer = request.send().await.expect("the request failed");
         let status = answer.status().as_u16();
         (status, answer.text().await.unwrap_or_default())
     }
 
-    fn api(&self, node: u16, path: &str) -> String {
-        format!("{}api/v1/{path}", self.url(node))
+    fn request(&self, node: u16, method: reqwest::Method, path: &str) -> reqwest::RequestBuilder {
+        let request = self.http.request(method, format!("{}api/v1/{path}", self.url(node)));
+        match &self.token {
+            Some(token) => request.bearer_auth(token),
+            None => request,
+        }
     }
 }
 
 /// Returns the first of `count` consecutive free ports. They are below the ephemeral range (from 32768 on
 /// Linux and 49152 elsewhere), where an outgoing connection could take a port at any time.
-fn consecutive_ports(count: u16) -> u16 {
+pub(crate) fn consecutive_ports(count: u16) -> u16 {
     let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     // Concurrent tests start their search at different ports.
     static BEGUN: AtomicU16 = AtomicU16::new(0);

@@ -15,10 +15,12 @@ mod driver;
 mod files;
 pub mod settings;
 mod pool;
+mod server;
 mod timing;
 mod wait;
 
 pub use browser::{Browser, Message, Scheme, Viewport};
 pub use cluster::Cluster;
 pub use files::{BundleCopy, FileServer, temp_dir};
+pub use server::{Server, free_address, shell};
 pub use wait::until;

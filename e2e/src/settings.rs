@@ -9,9 +9,25 @@ use std::{
 /// Returns a command for the `rumormill` binary: `E2E_BIN`, or the release build. Keys that it generates are
 /// stored in cargo's target directory, not in the user's configuration.
 pub fn node_binary() -> Command {
-    let program = from_env("E2E_BIN")
-        .unwrap_or_else(|| target().join("release").join(format!("rumormill{}", env::consts::EXE_SUFFIX)));
-    let mut command = Command::new(program);
+    with_test_home(Command::new(node_path()))
+}
+
+/// Returns a command that runs `line` in a POSIX shell, with the `rumormill` binary first on `PATH`.
+pub(crate) fn shell(line: &str) -> Command {
+    let directory = node_path().parent().expect("the binary is in a directory").to_owned();
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = env::join_paths([directory].into_iter().chain(env::split_paths(&path)));
+    let mut command = with_test_home(Command::new("sh"));
+    command.args(["-c", line]).env("PATH", path.expect("the directory is valid in PATH"));
+    command
+}
+
+fn node_path() -> PathBuf {
+    from_env("E2E_BIN")
+        .unwrap_or_else(|| target().join("release").join(format!("rumormill{}", env::consts::EXE_SUFFIX)))
+}
+
+fn with_test_home(mut command: Command) -> Command {
     command.env("XDG_CONFIG_HOME", target().join("e2e-home"));
     command
 }

@@ -1,30 +1,34 @@
 //! Tests of the Live view against real nodes, each in its own process.
 
-mod export;
-mod mock_node;
-mod key;
-mod keyboard;
-mod member;
-mod page;
-mod replay;
-mod incidents;
 mod audience;
-mod robustness;
-mod propagation;
-mod timeline;
-mod views;
+mod export;
+mod history;
+mod incidents;
+mod keyboard;
 mod lab_model;
+mod member;
+mod mock_node;
+mod navigation;
+mod page;
+mod propagation;
+mod replay;
+mod robustness;
+mod sign_in;
+mod topology;
 
+use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
 use page::{
-    LIMIT, Running, Stopped, address, assert_quiet_console_except, choose, cluster_and_page, connect_to,
-    count, fill, kill, observe_node, pid, serve_response, set_in_page, show_table, wait_for_all_nodes,
-    wait_for_element, wait_for_members, wait_for_node_selector, wait_for_observed_node, wait_for_state,
+    LIMIT, MockServer, Stopped, address, assert_quiet_console_except, choose, cluster_and_page, confirm,
+    connect_to, count, fill, kill, observe_node, open_tab, pid, put, select_key, set_in_page, submit_write,
+    wait_for_all_nodes, wait_for_count, wait_for_element, wait_for_members, wait_for_node_selector,
+    wait_for_observed_node, wait_for_outcome, wait_for_script, wait_for_state, wait_for_tab, wait_for_text,
+    wait_for_value, write_in_page,
 };
 use reqwest::Method;
-use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
+use rumormill_e2e::{Browser, Cluster, FileServer, Server, free_address, settings, until};
 use serde_json::json;
-use std::{net::TcpListener, time::Duration};
+use std::time::Duration;
 use tokio::time::sleep;
 
 const NODES: u16 = 5;
@@ -37,33 +41,42 @@ const TYPE_AND_SEND: &str = "const texts = arguments;
         field.value = texts[at];
         field.dispatchEvent(new InputEvent('input', { bubbles: true }));
     }
-    document.querySelector('.live-write').requestSubmit();";
+    document.querySelector('.live-editor').requestSubmit();";
+
+/// Returns the text of the editor's value field.
+const CONTENT: &str = "return document.querySelector('[data-testid=live-content]').value";
 
 #[tokio::test]
 async fn edits_preserve_numbers_and_detect_concurrent_changes() {
     let (cluster, browser) = cluster_and_page(2).await;
     let exact = r#"{"id":123456789012345678901234,"near":0.10000000000000000001,"tiny":3e-400}"#;
     set_in_page(&browser, "k", exact).await;
-    browser.text("[data-testid=live-value-k]", |text| text == exact).await;
+    wait_for_value(&browser, "k", exact).await;
     let version = async || cluster.get(0, "keys/k").await.expect("missing key")["version"].clone();
     let first = version().await;
-    browser.click("[data-testid=live-edit-k]").await;
-    browser.click("[data-testid=live-write-send]").await;
+    click(&browser, "live-write-send").await;
     until("the second write", LIMIT, async || (version().await != first).then_some(())).await;
     let (_, entry) = cluster.send(0, Method::GET, "keys/k", &json!({})).await;
     assert!(entry.contains(exact), "{entry}");
 
-    browser.click("[data-testid=live-delete-k]").await;
-    wait_for_element(&browser, "[data-testid=live-delete-sure]:enabled").await;
-    cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "theirs" })).await;
-    wait_for_element(&browser, "[data-testid=live-delete-sure]:disabled").await;
-    browser.text("[data-testid=live-entry-whole]", |text| text.starts_with("It has changed meanwhile")).await;
+    // The editor follows a change as long as the user has typed nothing.
+    put(&cluster, 1, "k", json!("followed")).await;
+    wait_for_script(&browser, CONTENT, json!("followed")).await;
 
-    // The form still contains the old value. Neither changing the kind of write nor a double click bypasses
-    // the warning.
-    choose(&browser, "[data-testid=live-write-add]").await;
-    choose(&browser, "[data-testid=live-write-set]").await;
-    browser.click("[data-testid=live-write-send]").await;
+    fill(&browser, &by_testid("live-content"), "mine").await;
+    click(&browser, "live-delete").await;
+    wait_for_element(&browser, "[data-testid=live-confirm-yes]:enabled").await;
+    put(&cluster, 1, "k", json!("theirs")).await;
+    wait_for_element(&browser, "[data-testid=live-confirm-yes]:disabled").await;
+    wait_for_text(&browser, "live-confirm-error", &["has changed"]).await;
+    click(&browser, "live-confirm-no").await;
+
+    // Unsaved input survives the change and a visit to another tab. A double click does not bypass the warning.
+    open_tab(&browser, "nodes").await;
+    browser.client().back().await.expect("failed to navigate back");
+    wait_for_tab(&browser, "keys").await;
+    assert_eq!(browser.script(CONTENT, vec![]).await, "mine");
+    click(&browser, "live-write-send").await;
     browser.text("[data-testid=live-write-error]", |text| text.ends_with("theirs")).await;
     let second_click = "return document.querySelector('[data-testid=live-write-send]')
         .dispatchEvent(new MouseEvent('click', { bubbles: true, cancelable: true, detail: 2 }))";
@@ -72,55 +85,63 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
         json!(false),
         "the second click must not send a request"
     );
-    browser.click("[data-testid=live-write-send]").await;
-    browser.text("[data-testid=live-value-k]", |text| !text.contains("theirs")).await;
+    click(&browser, "live-write-send").await;
+    wait_for_value(&browser, "k", "mine").await;
+
+    // In the form for a new key, changing the type does not bypass the warning either.
+    open_tab(&browser, "keys").await;
+    fill(&browser, &by_testid("live-key"), "k").await;
+    put(&cluster, 1, "k", json!("theirs again")).await;
+    wait_for_value(&browser, "k", "theirs again").await;
+    choose(&browser, &by_testid("live-type-counter")).await;
+    choose(&browser, &by_testid("live-type-register")).await;
+    click(&browser, "live-write-send").await;
+    browser.text("[data-testid=live-write-error]", |text| text.ends_with("theirs again")).await;
+    browser.assert_quiet_console().await;
 }
 
 #[tokio::test]
 async fn dashboard_writes_reach_all_nodes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
-    show_table(&browser).await;
+    open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "alive", NODES.into()).await;
 
     set_in_page(&browser, "config/color", "teal").await;
-    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_outcome(&browser, "done", "config/color").await;
     wait_for_all_nodes(&cluster, "keys/config%2Fcolor", "value", json!("teal")).await;
     set_in_page(&browser, "config/limits", r#"{"rate": 12}"#).await;
     wait_for_all_nodes(&cluster, "keys/config%2Flimits", "value", json!({ "rate": 12 })).await;
+    open_tab(&browser, "keys").await;
     browser.script(TYPE_AND_SEND, vec![json!("quick"), json!("as typed")]).await;
     wait_for_all_nodes(&cluster, "keys/quick", "value", json!("as typed")).await;
+    wait_for_text(&browser, "live-key-title", &["quick"]).await;
 
-    choose(&browser, "[data-testid=live-write-add]").await;
-    fill(&browser, "[data-testid=live-key]", "visits").await;
-    fill(&browser, "[data-testid=live-content]", "3").await;
-    browser.click("[data-testid=live-write-send]").await;
-    browser.text("[data-testid=live-value-visits]", |text| text == "3").await;
-    browser.click("[data-testid=live-add-visits]").await;
-    browser.text("[data-testid=live-value-visits]", |text| text == "4").await;
+    write_in_page(&browser, "counter", "visits", "3").await;
+    wait_for_value(&browser, "visits", "3").await;
+    click(&browser, "live-increment").await;
+    wait_for_value(&browser, "visits", "4").await;
     wait_for_all_nodes(&cluster, "counters/visits", "value", json!(4)).await;
 
-    let (status, _) = cluster.send(3, Method::PUT, "keys/from-elsewhere", &json!({ "value": "hello" })).await;
-    assert_eq!(status, 200);
-    browser.text("[data-testid=live-value-from-elsewhere]", |text| text == "hello").await;
-    browser.text("[data-testid=status-chip]", |text| text == "Live · all 5 in sync").await;
+    put(&cluster, 3, "from-elsewhere", json!("hello")).await;
+    wait_for_value(&browser, "from-elsewhere", "hello").await;
 
-    set_in_page(&browser, &"k".repeat(300), "x").await;
-    browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("256 bytes")).await;
-    browser.click("[data-testid=live-delete-from-elsewhere]").await;
-    browser.click("[data-testid=live-delete-sure]").await;
+    submit_write(&browser, "register", &"k".repeat(300), "x").await;
+    wait_for_outcome(&browser, "rejected", "256 bytes").await;
+    select_key(&browser, "from-elsewhere").await;
+    confirm(&browser, "live-delete").await;
     until("the key to be deleted", LIMIT, async || {
         cluster.get(4, "keys/from-elsewhere").await.is_none().then_some(())
     })
     .await;
 
+    open_tab(&browser, "nodes").await;
+    browser.text("[data-testid=status-chip]", |text| text == "Healthy · 5 nodes in sync").await;
     kill(&cluster, 4).await;
     wait_for_members(&browser, "down", 1).await;
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";
     assert_eq!(browser.script(first, vec![]).await, "n5", "unhealthy members are listed first");
-    browser.text("[data-testid=status-chip]", |text| text.contains("n5 is down")).await;
-    browser
-        .text("[data-testid=live-announcer]", |text| text.contains("4 of 5 members alive, n5 is down"))
-        .await;
+    browser.text("[data-testid=status-chip]", |text| text.starts_with("n5 down")).await;
+    wait_for_text(&browser, "live-announcer", &["n5 down"]).await;
     browser.assert_quiet_console().await;
 }
 
@@ -151,17 +172,17 @@ async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
         .then_some(())
     })
     .await;
-    browser.text("[data-testid=live-conflict-owner]", |text| text == "conflict: 2 values").await;
-    browser.click("[data-testid=live-part-owner-1]").await;
+    open_tab(&browser, "keys").await;
+    select_key(&browser, "owner").await;
+    wait_for_text(&browser, "live-conflict", &["2 concurrent values"]).await;
+    click(&browser, "live-part-1").await;
     wait_for_all_nodes(&cluster, "keys/owner", "value", json!([format!("bob {tries}")])).await;
 
-    choose(&browser, "[data-testid=live-write-insert]").await;
-    fill(&browser, "[data-testid=live-key]", "tags").await;
-    fill(&browser, "[data-testid=live-content]", "blue").await;
-    browser.click("[data-testid=live-write-send]").await;
+    write_in_page(&browser, "set", "tags", "blue").await;
     wait_for_all_nodes(&cluster, "sets/tags", "elements", json!(["blue"])).await;
 
-    browser.click("[data-testid=live-configure-open]").await;
+    open_tab(&browser, "nodes").await;
+    click(&browser, "live-configure-open").await;
     choose(&browser, "[data-testid=live-config-everywhere]").await;
     fill(&browser, "[data-testid=live-config-fanout]", "2").await;
     browser.click("[data-testid=live-config-apply]").await;
@@ -172,7 +193,9 @@ async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
     fill(&browser, "[data-testid=live-config-fanout]", "2").await;
     fill(&browser, "[data-testid=live-config-log]", "rumormill=loud").await;
     browser.click("[data-testid=live-config-apply]").await;
-    browser.text("[data-testid=live-config-fate][data-fate=refused]", |text| text.contains("loud")).await;
+    browser
+        .text("[data-testid=live-config-outcome][data-outcome=rejected]", |text| text.contains("loud"))
+        .await;
     browser.assert_quiet_console().await;
 }
 
@@ -186,30 +209,25 @@ async fn connection_failures_have_distinct_messages() {
     with_axe(&browser).await;
     check(&browser, "live-welcome").await;
     connect_to(&browser, "ftp://somewhere").await;
-    browser.text("[data-testid=live-address-error]", |text| text.contains("not by ftp://")).await;
+    browser.text("[data-testid=live-address-error]", |text| text.contains("ftp:// is not supported")).await;
 
-    let nobody = {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
-        listener.local_addr().expect("a bound listener has an address")
-    };
     let open = "access-control-allow-origin: *\r\n";
+    let serve = |status, headers, body| MockServer::start(status, headers, body).address.to_string();
     // The console error for one address may arrive while the next one is being tried.
     let mut refusing = Vec::new();
     for (at, words) in [
-        (nobody, "Refused"),
-        (serve_response("200 OK", "", "hi"), "Closed to this page"),
-        (serve_response("200 OK", open, "hello there"), "“hello there”"),
-        (serve_response("200 OK", open, r#"{"node":"old","version":"9.9.9"}"#), "9.9.9"),
-        (serve_response("401 Unauthorized", open, "<h1>Log in first</h1>"), "(HTTP 401): Log in first"),
+        (free_address(), "Connection failed"),
+        (serve("200 OK", "", "hi"), "Origin not allowed"),
+        (serve("200 OK", open, "hello there"), "“hello there”"),
+        (serve("200 OK", open, r#"{"node":"old","version":"9.9.9"}"#), "9.9.9"),
+        (serve("401 Unauthorized", open, "<h1>Log in first</h1>"), "(HTTP 401): Log in first"),
     ] {
-        connect_to(&browser, &at.to_string()).await;
-        browser
-            .text("[data-testid=live-trouble]", |text| text.contains(words) && text.contains(&at.to_string()))
-            .await;
-        refusing.push(at.to_string());
+        connect_to(&browser, &at).await;
+        wait_for_text(&browser, "live-failure", &[words, &at]).await;
+        refusing.push(at);
         assert_quiet_console_except(&browser, &refusing).await;
     }
-    browser.screenshot("live-trouble").await;
+    browser.screenshot("live-failure").await;
     browser.click("[data-testid=live-disconnect]").await;
     wait_for_state(&browser, "idle").await;
 }
@@ -234,13 +252,11 @@ async fn dashboard_switches_to_another_node() {
     assert!(hash.as_str().is_some_and(|hash| hash.contains(&address(&cluster, 1))), "{hash}");
 
     observe_node(&browser, "n3").await;
-    wait_for_observed_node(&browser, "n3").await;
     wait_for_node_selector(&browser, "n3").await;
-    browser.screenshot("live-see-through").await;
 
-    show_table(&browser).await;
+    open_tab(&browser, "nodes").await;
     browser.click("[data-testid=live-member-n5]").await;
-    browser.click("[data-testid=live-see-through]").await;
+    browser.click("[data-testid=live-connect-to]").await;
     wait_for_observed_node(&browser, "n5").await;
     wait_for_node_selector(&browser, "n5").await;
 
@@ -264,7 +280,7 @@ async fn suspended_page_does_not_fail_over() {
         drop(stopped);
         // The page would have failed over within two keep-alive intervals.
         sleep(Duration::from_secs(2)).await;
-        assert_eq!(count(&browser, "[data-testid=live-moved]").await, 0, "busy for {busy_ms} ms");
+        assert_eq!(count(&browser, "[data-testid=live-failover]").await, 0, "busy for {busy_ms} ms");
         wait_for_observed_node(&browser, "n1").await;
     }
 }
@@ -272,23 +288,28 @@ async fn suspended_page_does_not_fail_over() {
 #[tokio::test]
 async fn dashboard_fails_over_when_its_node_crashes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
-    show_table(&browser).await;
     set_in_page(&browser, "kept", "yes").await;
     wait_for_all_nodes(&cluster, "keys/kept", "value", json!("yes")).await;
+    wait_for_count(&browser, &by_testid("live-replica"), NODES.into()).await;
+    fill(&browser, &by_testid("live-content"), "unsaved").await;
     kill(&cluster, 0).await;
-    wait_for_element(&browser, ".live-body.is-stale").await;
-    browser.text("[data-testid=live-value-kept]", |text| text == "yes").await;
-    assert_eq!(count(&browser, "[data-testid=live-member]").await, u64::from(NODES), "the last data is kept");
-    browser.text("[data-testid=live-moved]", |text| text.contains("n1 does not answer")).await;
+    wait_for_element(&browser, "[data-testid=live-content-area].is-stale").await;
+    wait_for_value(&browser, "kept", "yes").await;
+    assert_eq!(count(&browser, &by_testid("live-replica")).await, u64::from(NODES), "the last data is kept");
+    wait_for_text(&browser, "live-failover", &["n1 is not responding"]).await;
     wait_for_observed_node(&browser, "n2").await;
-    wait_for_element(&browser, "[data-testid=live-spread-body][data-key=kept]").await;
-    browser.screenshot("live-moved").await;
-    browser.click("[data-testid=live-moved-close]").await;
+    wait_for_text(&browser, "live-key-title", &["kept"]).await;
+    assert_eq!(browser.script(CONTENT, vec![]).await, "unsaved");
+    browser.screenshot("live-failover").await;
+    click(&browser, "live-failover-close").await;
+    open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "down", 1).await;
 
-    let _reborn = Running::node("n1", &address(&cluster, 0), &address(&cluster, 1));
+    let arguments = ["--insecure", "--name", "n1", "--join", &cluster.url(1)];
+    let _restarted = Server::node(&address(&cluster, 0), &arguments).await;
     wait_for_members(&browser, "alive", NODES.into()).await;
-    browser.text("[data-testid=live-value-kept]", |text| text == "yes").await;
+    open_tab(&browser, "keys").await;
+    wait_for_value(&browser, "kept", "yes").await;
     assert_eq!(count(&browser, ".is-stale").await, 0);
     assert_quiet_console_except(&browser, &[address(&cluster, 0)]).await;
 }
@@ -301,7 +322,7 @@ async fn write_delayed_at_frozen_node_does_not_replace_newer_write() {
     let frozen = Stopped::new(&pid(&cluster, 0).await);
     browser.script(TYPE_AND_SEND, vec![json!("k"), json!("late")]).await;
     wait_for_observed_node(&browser, "n2").await;
-    wait_for_element(&browser, "[data-testid=live-fate][data-fate=unknown]").await;
+    wait_for_outcome(&browser, "unknown", "late").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "newer" })).await;
     // Waits for the write's deadline to pass.
     sleep(Duration::from_secs(5)).await;
@@ -312,20 +333,17 @@ async fn write_delayed_at_frozen_node_does_not_replace_newer_write() {
 #[tokio::test]
 async fn unreplicated_write_is_reported_as_lost_after_crash() {
     let (cluster, browser) = cluster_and_page(2).await;
-    show_table(&browser).await;
+    open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "alive", 2).await;
     let frozen = Stopped::new(&pid(&cluster, 1).await);
     wait_for_members(&browser, "down", 1).await;
     set_in_page(&browser, "only-here", "yes").await;
-    browser.text("[data-testid=live-caption]", |text| text.contains("only-here")).await;
+    wait_for_value(&browser, "only-here", "yes").await;
     kill(&cluster, 0).await;
     drop(frozen);
     connect_to(&browser, &address(&cluster, 1)).await;
-    let around_its_time = ["n2 lacks writes that n1 made. At ", " n1 showed yes under “only-here”."];
-    browser
-        .text("[data-testid=live-at-risk]", |text| around_its_time.iter().all(|it| text.contains(it)))
-        .await;
+    wait_for_text(&browser, "live-lost-writes", &["n2 is missing writes from n1", "“only-here” = yes"]).await;
     assert_eq!(cluster.get(1, "keys/only-here").await, None);
     with_axe(&browser).await;
-    check(&browser, "live-at-risk").await;
+    check(&browser, "live-lost-writes").await;
 }

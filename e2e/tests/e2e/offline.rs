@@ -80,14 +80,15 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     browser.script(note, vec![]).await;
     browser.script("location.hash = arguments[0]", vec![json!(format!("#/live?node={node}"))]).await;
     browser
-        .text("[data-testid=live] [data-testid=source-facts]", |facts| facts.contains("as seen by n2 "))
+        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "Healthy · 3 nodes in sync")
         .await;
-    browser.text("[data-testid=live] [data-testid=status-chip]", |text| text == "Live · all 3 in sync").await;
     let mut hosts = asked().await;
     hosts.retain(|host| *host != own);
     assert_eq!(hosts, [node]);
-    browser.click("[data-testid=live-open-tab]").await;
+    browser.click("[data-testid=live-tab-nodes]").await;
     browser.click("[data-testid=live-join]").await;
-    browser.text("[data-testid=live] [data-testid=status-chip]", |text| text == "Live · all 4 in sync").await;
+    browser
+        .text("[data-testid=live] [data-testid=status-chip]", |text| text == "Healthy · 4 nodes in sync")
+        .await;
     browser.assert_quiet_console().await;
 }

@@ -1,6 +1,6 @@
 //! Sharing and export from the Live view.
 
-use super::page::{cluster_page, set_in_page, show_table, view, wait_for_element, wait_for_members};
+use super::page::{cluster_page, open_tab, set_in_page, wait_for_element, wait_for_members};
 use crate::lab::page::{Downloads, click};
 use crate::page_checks::{check, with_axe};
 use rumormill_core::{TraceEvent, TraceRecord};
@@ -12,18 +12,18 @@ async fn link_picture_tables_and_recording_are_exported() {
     let (_cluster, server, browser) = cluster_page(3).await;
     with_axe(&browser).await;
     let downloads = Downloads::of(&browser, "live-export").await;
-    show_table(&browser).await;
-    wait_for_members(&browser, "alive", 3).await;
     set_in_page(&browser, "color", "teal").await;
-    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
-    browser.click("[data-testid=live-member-n2]").await;
+    open_tab(&browser, "nodes").await;
+    wait_for_members(&browser, "alive", 3).await;
+    click(&browser, "live-member-n2").await;
+    wait_for_element(&browser, "[data-testid=live-node-heading]").await;
     click(&browser, "live-share").await;
     wait_for_element(&browser, "[data-testid=save-picture]:disabled").await;
     let link = "return document.querySelector('[data-testid=share-link]').value";
     let link = browser.script(link, vec![]).await;
     let link = link.as_str().expect("the field's value is a string");
     assert!(link.starts_with(&format!("{}#/live?node=", server.url())), "{link}");
-    assert!(link.ends_with("&view=table&sel=n2"), "{link}");
+    assert!(link.ends_with("&tab=nodes&sel=n2"), "{link}");
     check(&browser, "live-export").await;
 
     click(&browser, "save-members").await;
@@ -45,7 +45,7 @@ async fn link_picture_tables_and_recording_are_exported() {
     assert!(records.iter().any(is_write), "the recording contains the write");
     click(&browser, "live-export-close").await;
 
-    view(&browser, "ring").await;
+    open_tab(&browser, "overview").await;
     wait_for_element(&browser, "[data-testid=live-ring]").await;
     click(&browser, "live-share").await;
     click(&browser, "save-picture").await;

@@ -1,55 +1,150 @@
-//! A dashboard that is opened after an incident shows the incident and the stored keys.
+//! An operator opens the dashboard during an incident in a cluster with many services and keys.
 
-use super::page::{LIMIT, count, fill, kill, open_panel, quick_cluster};
-use crate::page_checks::{check, with_axe};
+use super::page::{
+    LIMIT, QUICK, count, fill, kill, open_tab, put, select_key, texts, wait_for_count, wait_for_element,
+    wait_for_member_count, wait_for_row, wait_for_script, wait_for_text, wait_for_value,
+};
+use crate::lab::page::{by_testid, click};
+use crate::page_checks::{check, check_wording, with_axe};
 use reqwest::Method;
-use rumormill_e2e::{Browser, until};
+use rumormill_e2e::{Browser, Cluster, Server, free_address, temp_dir, until};
 use serde_json::json;
+use std::fs;
 
-#[tokio::test]
-async fn earlier_incidents_and_all_keys_are_shown() {
-    let cluster = quick_cluster(3, "http://127.0.0.1").await;
-    for at in 0..260 {
-        let value = json!({ "value": format!("line one\nline {at}") });
-        cluster.send(0, Method::PUT, &format!("keys/{}-{at:03}", "long".repeat(20)), &value).await;
+/// Text that creates an element if the page interprets it as HTML.
+const MARKUP: &str = "<b/id=injected>bold</b>";
+
+/// Starts five nodes with 60 instances and 1,000 keys. Node n3, which is the only one that runs `billing`, has
+/// been killed, and the health check of `search` on n5 fails.
+async fn broken_cluster() -> (Cluster, Server) {
+    let cluster = Cluster::demo(4, &QUICK).await;
+    let directory = temp_dir("incident");
+    let config = directory.join("node.json");
+    let check = json!({ "command": ["sh", "-c", format!("echo 'index is corrupt {MARKUP}'; exit 2")] });
+    let services = json!({ "services": [{ "name": "search", "port": 9200, "check": check }] });
+    fs::write(&config, services.to_string()).expect("failed to write the configuration");
+    let (config, tag, seed) = (config.to_string_lossy(), format!("note={MARKUP}"), cluster.url(0));
+    let arguments = ["--insecure", "--name", "n5", "--config", &config, "--tag", &tag, "--join", &seed];
+    let fifth = Server::node(&free_address(), &[&arguments, &QUICK[1..]].concat()).await;
+    fs::remove_dir_all(directory).expect("failed to remove the configuration");
+    wait_for_member_count(&cluster, "alive", 5).await;
+
+    for number in 0..59 {
+        let node = number % 4;
+        let name = if node == 2 && number < 8 {
+            "billing"
+        } else {
+            ["shop", "cart", "mail"][usize::from(number % 3)]
+        };
+        let id = format!("{name}-{number}");
+        let instance = json!({ "name": name, "id": id, "port": 8_000 + number, "tags": { "note": MARKUP } });
+        let (status, body) = cluster.send(node, Method::POST, "services", &instance).await;
+        assert_eq!(status, 200, "{body}");
     }
-    until("all nodes to join", LIMIT, async || {
-        (cluster.get(0, "status").await?["members"]["alive"] == 3).then_some(())
+    for number in 0..997 {
+        let key = format!("team-{}/{}-{number:03}", number % 4, "long".repeat(20));
+        put(&cluster, 0, &key, json!(format!("line one\nline {number}"))).await;
+    }
+    put(&cluster, 0, MARKUP, json!(MARKUP)).await;
+    put(&cluster, 0, "before-incident", json!(1)).await;
+    until("all instances to reach n1", LIMIT, async || {
+        (cluster.get(0, "services").await?["services"].as_array()?.len() == 60).then_some(())
     })
     .await;
     kill(&cluster, 2).await;
-    until("n3 to be down", LIMIT, async || {
-        (cluster.get(0, "status").await?["members"]["down"] == 1).then_some(())
-    })
-    .await;
+    wait_for_member_count(&cluster, "down", 1).await;
+    put(&cluster, 0, "after-incident", json!(2)).await;
+    (cluster, fifth)
+}
 
+/// Checks the accessibility and the wording of the page, and that it has not interpreted [`MARKUP`].
+async fn check_page(browser: &Browser, name: &str) {
+    assert_eq!(count(browser, "#injected").await, 0, "{name}");
+    check_wording(browser).await;
+    check(browser, &format!("live-{name}")).await;
+}
+
+#[tokio::test]
+async fn operator_finds_cause_and_impact_within_two_clicks() {
+    let (cluster, _fifth) = broken_cluster().await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
-    browser.text("[data-testid=live-caption]", |text| text.contains("-259")).await;
-    browser.click("[data-testid=live-keys-wide]").await;
-    browser.click("[data-testid=live-entries-more]").await;
-    until("all keys", LIMIT, async || {
-        (count(&browser, "[data-testid=live-entry]").await == 260).then_some(())
-    })
-    .await;
-    fill(&browser, "[data-testid=live-entries-search]", "G-257").await;
-    browser.text(".entry-line", |text| text == "line one↵line 257").await;
-    browser.click(".entry-line").await;
-    browser.text("[data-testid=live-entry-whole]", |text| text.ends_with("line one\nline 257")).await;
     with_axe(&browser).await;
-    check(&browser, "live-keys-wide").await;
 
-    open_panel(&browser, "members").await;
-    browser.click("[data-testid=live-member-n3]").await;
-    let is_told = |text: &str| {
-        text.starts_with("Down, missed by n")
-            && text.contains(" failed: ")
-            && text.ends_with("rumormill forget n3")
-    };
-    browser.text("[data-testid=live-inspector-trouble]", is_told).await;
-    browser.click("[data-testid=live-deselect]").await;
-    open_panel(&browser, "events").await;
-    browser.text("[data-testid=live-incidents] li", |text| text.contains("n3 is down, missed by n")).await;
-    browser.text("[data-testid=live-event-list]", |text| text.contains("-259”")).await;
+    // The first screen shows what is broken, since when, why, and which services are affected.
+    browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 down")).await;
+    wait_for_text(&browser, "live-figure-nodes", &["4 of 5"]).await;
+    wait_for_text(&browser, "live-figure-instances", &["44 of 60"]).await;
+    wait_for_text(&browser, "source-facts", &["1,000 keys"]).await;
+    let incident = by_testid("live-open-incident");
+    wait_for_row(
+        &browser,
+        &incident,
+        &["Node down", "n3", "Since ", "Connection failed: ", "Affects billing"],
+    )
+    .await;
+    wait_for_row(
+        &browser,
+        &incident,
+        &["Instance down", "search on n5", "Since ", "index is corrupt", MARKUP],
+    )
+    .await;
+    assert_eq!(count(&browser, &incident).await, 2, "the instances of n3 are not separate incidents");
+    check_page(&browser, "overview").await;
+
+    // One click lists the key changes that preceded the node's failure.
+    let position = texts(&browser, &incident).await.iter().position(|text| text.contains("Node down"));
+    let position = position.expect("the incident is listed") + 1;
+    browser.click(&format!("{incident}:nth-child({position}) [data-testid=live-changes-before]")).await;
+    wait_for_text(&browser, "live-change", &["before-incident"]).await;
+    let changes = wait_for_text(&browser, "live-changes", &["Key changes before", MARKUP]).await;
+    assert!(!changes.contains("after-incident"), "{changes}");
+
+    open_tab(&browser, "events").await;
+    wait_for_text(&browser, "live-change", &["after-incident"]).await;
+    wait_for_row(&browser, &by_testid("live-incident"), &["n3", "Node down", "billing", "ongoing"]).await;
+    wait_for_row(&browser, &by_testid("live-event"), &["Key written", "before-incident"]).await;
+    check_page(&browser, "events").await;
+
+    open_tab(&browser, "nodes").await;
+    wait_for_row(&browser, &by_testid("live-member"), &["n5", "0 of 1 passing", MARKUP]).await;
+    check_page(&browser, "nodes").await;
+    click(&browser, "live-member-n3").await;
+    wait_for_text(&browser, "live-node-details", &["Node down", "Since ", "Connection failed: "]).await;
+    wait_for_count(&browser, &by_testid("live-instance"), 15).await;
+    wait_for_element(&browser, &by_testid("live-forget")).await;
+    check_page(&browser, "node").await;
+
+    open_tab(&browser, "services").await;
+    let service = by_testid("live-service-row");
+    wait_for_row(&browser, &service, &["billing", "0 of 2 passing", "n3"]).await;
+    wait_for_row(&browser, &service, &["search", "0 of 1 passing", MARKUP]).await;
+    check_page(&browser, "services").await;
+    click(&browser, "live-service-search").await;
+    wait_for_text(&browser, "live-instance", &["n5", "index is corrupt", MARKUP]).await;
+    check_page(&browser, "service").await;
+
+    open_tab(&browser, "topology").await;
+    wait_for_text(&browser, "live-caption", &["4 of 4 running nodes"]).await;
+    check_page(&browser, "topology").await;
+
+    open_tab(&browser, "keys").await;
+    check_page(&browser, "keys").await;
+    click(&browser, "live-prefix-team-1/").await;
+    click(&browser, "live-keys-more").await;
+    wait_for_count(&browser, "[data-testid=live-entry][data-key^='team-1/']", 249).await;
+    fill(&browser, &by_testid("live-search"), "G-257").await;
+    let key = format!("team-1/{}-257", "long".repeat(20));
+    wait_for_value(&browser, &key, "line one↵line 257").await;
+    select_key(&browser, &key).await;
+    wait_for_script(&browser, super::CONTENT, json!("line one\nline 257")).await;
+    wait_for_element(&browser, &by_testid("live-diff")).await;
+    check_page(&browser, "key").await;
+
+    fill(&browser, &by_testid("live-search"), "injected").await;
+    select_key(&browser, MARKUP).await;
+    wait_for_value(&browser, MARKUP, MARKUP).await;
+    wait_for_text(&browser, "live-diff", &[MARKUP]).await;
+    assert_eq!(count(&browser, "#injected").await, 0);
     browser.assert_quiet_console().await;
 }

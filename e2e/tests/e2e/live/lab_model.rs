@@ -1,8 +1,8 @@
 //! Creating a simulated model of a live cluster.
 
 use super::page::{
-    choose, cluster_page, fill, kill, set_in_page, show_table, wait_for_all_nodes, wait_for_element,
-    wait_for_members,
+    cluster_page, kill, open_tab, set_in_page, wait_for_all_nodes, wait_for_element, wait_for_members,
+    write_in_page,
 };
 use crate::lab::page::{self as lab, by_testid, click};
 use rumormill_e2e::until;
@@ -15,13 +15,9 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     let fanout = json!({ "fanout": 3 });
     cluster.send(0, reqwest::Method::PATCH, "config", &fanout).await;
     set_in_page(&browser, "config/color", "teal").await;
-    wait_for_element(&browser, "[data-testid='live-value-config/color']").await;
-    choose(&browser, "[data-testid=live-write-insert]").await;
-    fill(&browser, "[data-testid=live-key]", "tags").await;
-    fill(&browser, "[data-testid=live-content]", "blue").await;
-    browser.click("[data-testid=live-write-send]").await;
+    write_in_page(&browser, "set", "tags", "blue").await;
     wait_for_all_nodes(&cluster, "sets/tags", "elements", json!(["blue"])).await;
-    show_table(&browser).await;
+    open_tab(&browser, "nodes").await;
     kill(&cluster, 3).await;
     wait_for_members(&browser, "down", 1).await;
     // Waits for a few rounds, so that round-trip times have been measured.
@@ -30,7 +26,8 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
         (status["totals"]["rounds"].as_u64()? > 8 && status["tuning"]["fanout"] == 3).then_some(())
     })
     .await;
-    browser.click("[data-testid=live-what-if]").await;
+    open_tab(&browser, "topology").await;
+    click(&browser, "live-lab-copy").await;
     let words = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
     assert!(words.starts_with("This is a model, not a prediction."), "{words}");
     assert!(

@@ -1,23 +1,23 @@
 //! A browser tab as a member of a real cluster.
 
 use super::page::{
-    LIMIT, choose, cluster_page, fill, open_panel, open_second_tab, set_in_page, wait_for_all_nodes,
-    wait_for_element,
+    LIMIT, choose, cluster_page, open_second_tab, open_tab, set_in_page, submit_write, wait_for_all_nodes,
+    wait_for_element, wait_for_outcome, wait_for_text, wait_for_value, write_in_page,
 };
 use rumormill_e2e::{Browser, Cluster, Viewport, settings, until};
 use serde_json::{Value, json};
 
 /// Joins the cluster from the tab and returns the tab's member name.
 pub(super) async fn join(browser: &Browser) -> String {
-    open_panel(browser, "tab").await;
+    open_tab(browser, "nodes").await;
     browser.click("[data-testid=live-join]").await;
-    is_member(browser).await
+    wait_until_member(browser).await
 }
 
-pub(super) async fn is_member(browser: &Browser) -> String {
-    wait_for_element(browser, "[data-testid=live-tab][data-state=member]").await;
-    open_panel(browser, "tab").await;
-    browser.text("[data-testid=live-tab-name]", |name| name.starts_with("tab-")).await
+async fn wait_until_member(browser: &Browser) -> String {
+    open_tab(browser, "nodes").await;
+    wait_for_element(browser, "[data-testid=live-browser][data-state=member]").await;
+    browser.text("[data-testid=live-browser-name]", |name| name.starts_with("tab-")).await
 }
 
 /// Waits until a node lists the member with `status`, and returns the member's record.
@@ -49,30 +49,26 @@ async fn tab_joins_writes_and_leaves() {
     }
     let printed = rumormill(&cluster, 1, &["members"]);
     assert!(printed.lines().any(|line| line.contains(&name) && line.contains("alive")), "{printed}");
-    browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n")).await;
-    browser.text("[data-testid=live-tab-facts]", |text| text.contains("sees 4 of 4")).await;
+    browser.text("[data-testid=live-browser-connection]", |text| text.starts_with("connected to n")).await;
+    wait_for_text(&browser, "live-browser-facts", &["4 of 4 members active"]).await;
 
-    choose(&browser, "[data-testid=live-as-tab]").await;
+    choose(&browser, "[data-testid=live-write-through-browser]").await;
     set_in_page(&browser, "from/tab", "hello").await;
-    wait_for_element(&browser, "[data-testid=live-fate][data-fate=done]").await;
+    wait_for_outcome(&browser, "done", "from/tab").await;
     wait_for_all_nodes(&cluster, "keys/from%2Ftab", "value", json!("hello")).await;
     assert_eq!(rumormill(&cluster, 2, &["get", "from/tab"]).trim(), "hello");
     let entry = cluster.get(2, "keys/from%2Ftab").await.expect("missing key");
     assert_eq!(entry["author"], json!(name), "the tab is the writer");
-    browser.text("[data-testid='live-value-from/tab']", |text| text == "hello").await;
+    wait_for_value(&browser, "from/tab", "hello").await;
 
-    choose(&browser, "[data-testid=live-write-add]").await;
-    fill(&browser, "[data-testid=live-key]", "visits").await;
-    fill(&browser, "[data-testid=live-content]", "3").await;
-    browser.click("[data-testid=live-write-send]").await;
+    write_in_page(&browser, "counter", "visits", "3").await;
     wait_for_all_nodes(&cluster, "counters/visits", "value", json!(3)).await;
-    choose(&browser, "[data-testid=live-write-set]").await;
-    set_in_page(&browser, "visits", "no counter").await;
-    browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("counter")).await;
+    submit_write(&browser, "register", "visits", "no counter").await;
+    wait_for_outcome(&browser, "rejected", "is a counter").await;
     cluster.send(0, reqwest::Method::POST, "counters/visits", &json!({ "by": 4 })).await;
-    browser.text("[data-testid=live-value-visits]", |text| text == "7").await;
-    open_panel(&browser, "tab").await;
-    browser.text("[data-testid=live-tab-facts]", |text| text.contains("in sync with the node")).await;
+    wait_for_value(&browser, "visits", "7").await;
+    open_tab(&browser, "nodes").await;
+    wait_for_text(&browser, "live-browser-facts", &["in sync"]).await;
     for (shot, viewport) in [
         ("live-member", Viewport::DESKTOP),
         ("live-member-dark", Viewport::DESKTOP.dark()),
@@ -83,11 +79,11 @@ async fn tab_joins_writes_and_leaves() {
     }
     browser.viewport(Viewport::DESKTOP).await;
 
-    browser.click("[data-testid=live-tab-leave]").await;
+    browser.click("[data-testid=live-browser-leave]").await;
     for node in 0..3 {
         wait_for_status(&cluster, node, &name, "left").await;
     }
-    wait_for_element(&browser, "[data-testid=live-tab][data-state=none]").await;
+    wait_for_element(&browser, "[data-testid=live-browser][data-state=none]").await;
     browser.assert_quiet_console().await;
 }
 
@@ -108,7 +104,7 @@ async fn reloaded_tab_keeps_its_name_and_closed_tab_is_marked_down() {
     })
     .await;
     browser.reload().await;
-    assert_eq!(is_member(&browser).await, name);
+    assert_eq!(wait_until_member(&browser).await, name);
     until("a higher incarnation of the tab", LIMIT, async || {
         let again = wait_for_status(&cluster, 2, &name, "alive").await;
         (again["incarnation"].as_u64() > first["incarnation"].as_u64()).then_some(())
@@ -135,10 +131,16 @@ async fn duplicated_tab_is_a_separate_member() {
 async fn tab_moves_to_another_node_when_its_host_crashes() {
     let (cluster, _server, browser) = cluster_page(4).await;
     let name = join(&browser).await;
-    let place = browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n")).await;
-    let host: u16 = place.trim_start_matches("behind n").parse().expect("node names end in a number");
+    let place = browser
+        .text("[data-testid=live-browser-connection]", |text| text.starts_with("connected to n"))
+        .await;
+    let host: u16 = place.trim_start_matches("connected to n").parse().expect("node names end in a number");
     super::page::kill(&cluster, host - 1).await;
-    browser.text("[data-testid=live-tab-place]", |text| text.starts_with("behind n") && text != place).await;
+    browser
+        .text("[data-testid=live-browser-connection]", |text| {
+            text.starts_with("connected to n") && text != place
+        })
+        .await;
     let other = if host == 4 { 0 } else { 3 };
     wait_for_status(&cluster, other, &name, "alive").await;
 }

@@ -1,13 +1,14 @@
 //! Helpers that operate the Live view and its nodes.
 
-use crate::lab::page::{by_testid, set};
+use crate::lab::page::{by_testid, click, set};
 use fantoccini::Locator;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
 use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader, Write},
     net::{SocketAddr, TcpListener},
-    process::{Child, Command, Stdio},
+    process::Command,
+    sync::{Arc, Mutex},
     thread,
     time::Duration,
 };
@@ -16,7 +17,7 @@ use std::{
 pub(super) const LIMIT: Duration = Duration::from_secs(30);
 
 /// Arguments for node processes that gossip and detect failures faster than by default.
-const QUICK: [&str; 5] = ["--processes", "--interval-ms", "250", "--probe-ms", "400"];
+pub(super) const QUICK: [&str; 5] = ["--processes", "--interval-ms", "250", "--probe-ms", "400"];
 
 /// Starts node processes that allow requests from `origin`.
 pub(super) async fn quick_cluster(nodes: u16, origin: &str) -> Cluster {
@@ -44,34 +45,72 @@ pub(super) async fn cluster_page(nodes: u16) -> (Cluster, FileServer, Browser) {
 }
 
 pub(super) async fn wait_for_observed_node(browser: &Browser, node: &str) {
-    browser.text("[data-testid=source-facts]", |facts| facts.contains(&format!("as seen by {node} "))).await;
-    wait_for_state(browser, "live").await;
+    wait_for_element(browser, &format!("[data-testid=live][data-state=live][data-node='{node}']")).await;
 }
 
-/// Waits until the *See through* selector shows `wanted`.
+/// Waits until the node selector shows `wanted`.
 pub(super) async fn wait_for_node_selector(browser: &Browser, wanted: &str) {
     let shown =
-        "return document.querySelector('[data-testid=live-through]')?.selectedOptions[0]?.textContent ?? ''";
-    let mut said = json!(null);
-    until(&format!("the node selector to show {wanted}"), LIMIT, async || {
-        said = browser.script(shown, vec![]).await;
-        (said == json!(wanted)).then_some(())
-    })
-    .await;
+        "return document.querySelector('[data-testid=live-node]')?.selectedOptions[0]?.textContent ?? ''";
+    wait_for_script(browser, shown, json!(wanted)).await;
 }
 
-/// Selects a member in the *See through* selector.
+/// Connects to a member through the node selector.
 pub(super) async fn observe_node(browser: &Browser, node: &str) {
-    let css = format!("[data-testid=live-through] option[value={node}]");
+    let css = format!("[data-testid=live-node] option[value={node}]");
     until(&format!("{node} to be offered"), LIMIT, async || {
         browser.client().find(Locator::Css(&css)).await.ok()?.click().await.ok()
     })
     .await;
+    wait_for_observed_node(browser, node).await;
 }
 
-/// Waits for a connection state: `idle`, `connecting`, `live` or `waiting`.
+/// Waits for a connection state: `idle`, `connecting`, `sign-in`, `live` or `waiting`.
 pub(super) async fn wait_for_state(browser: &Browser, state: &str) {
     wait_for_element(browser, &format!("[data-testid=live][data-state={state}]")).await;
+}
+
+/// Waits until `script` returns `wanted`.
+pub(super) async fn wait_for_script(browser: &Browser, script: &str, wanted: Value) {
+    until(&format!("`{script}` to return {wanted}"), LIMIT, async || {
+        (browser.script(script, vec![]).await == wanted).then_some(())
+    })
+    .await;
+}
+
+/// Waits until the text of the element with this test ID contains all `parts`, and returns the text.
+pub(super) async fn wait_for_text(browser: &Browser, testid: &str, parts: &[&str]) -> String {
+    browser.text(&by_testid(testid), |text| parts.iter().all(|part| text.contains(part))).await
+}
+
+/// Waits until `wanted` elements match `css`.
+pub(super) async fn wait_for_count(browser: &Browser, css: &str, wanted: u64) {
+    until(&format!("{wanted} of {css}"), LIMIT, async || (count(browser, css).await == wanted).then_some(()))
+        .await;
+}
+
+/// Waits until an element that matches `css` contains all `parts`, and returns its text.
+pub(super) async fn wait_for_row(browser: &Browser, css: &str, parts: &[&str]) -> String {
+    until(&format!("{css} with {parts:?}"), LIMIT, async || {
+        texts(browser, css).await.into_iter().find(|text| parts.iter().all(|part| text.contains(part)))
+    })
+    .await
+}
+
+/// Returns the text of each element that matches `css`.
+pub(super) async fn texts(browser: &Browser, css: &str) -> Vec<String> {
+    let script = "return [...document.querySelectorAll(arguments[0])].map((element) => element.textContent)";
+    serde_json::from_value(browser.script(script, vec![json!(css)]).await).expect("a list of strings")
+}
+
+/// Waits until the key list shows `wanted` as the value of `key`.
+pub(super) async fn wait_for_value(browser: &Browser, key: &str, wanted: &str) {
+    browser.text(&by_testid(&format!("live-value-{key}")), |text| text == wanted).await;
+}
+
+/// Waits until the editor shows a write with the outcome `state`, and returns its text.
+pub(super) async fn wait_for_outcome(browser: &Browser, state: &str, part: &str) -> String {
+    wait_for_row(browser, &format!("[data-testid=live-outcome][data-outcome={state}]"), &[part]).await
 }
 
 pub(super) async fn wait_for_element(browser: &Browser, css: &str) {
@@ -84,37 +123,45 @@ pub(super) async fn count(browser: &Browser, css: &str) -> u64 {
     found.as_u64().expect("a length is a number")
 }
 
-/// Waits until `wanted` members have the given health. The table view must be open.
+/// Waits until `wanted` members have the given health. The Nodes tab must be open.
 pub(super) async fn wait_for_members(browser: &Browser, health: &str, wanted: u64) {
-    let css = format!("[data-testid=live-member][data-health={health}]");
-    until(&format!("{wanted} members {health}"), LIMIT, async || {
-        (count(browser, &css).await == wanted).then_some(())
-    })
-    .await;
+    wait_for_count(browser, &format!("[data-testid=live-member][data-health={health}]"), wanted).await;
 }
 
-pub(super) async fn show_table(browser: &Browser) {
-    view(browser, "table").await;
-    wait_for_element(browser, "[data-testid=live-members-table]").await;
+/// Opens a tab, without a selection.
+pub(super) async fn open_tab(browser: &Browser, tab: &str) {
+    click(browser, &format!("live-tab-{tab}")).await;
+    wait_for_tab(browser, tab).await;
+    wait_for_count(browser, "[data-testid=live-key-title], [data-testid=live-back]", 0).await;
 }
 
-/// Switches to another view of the members.
+pub(super) async fn wait_for_tab(browser: &Browser, tab: &str) {
+    wait_for_element(browser, &format!("[data-testid=live-content-area][data-tab={tab}]")).await;
+}
+
+/// Opens a key from the key list.
+pub(super) async fn select_key(browser: &Browser, key: &str) {
+    browser.click(&format!("[data-testid=live-entry][data-key='{key}'] a")).await;
+    browser.text(&by_testid("live-key-title"), |text| text == key).await;
+}
+
+/// Switches the Topology tab to another view.
 pub(super) async fn view(browser: &Browser, name: &str) {
-    wait_for_element(browser, "[data-testid=live-view]").await;
     set(browser, "live-view", name).await;
+    wait_for_element(browser, &by_testid(&format!("live-{name}"))).await;
 }
 
-/// Opens a side panel: `keys`, `spread`, `events`, `services`, `traffic` or `tab`.
-pub(super) async fn open_panel(browser: &Browser, what: &str) {
-    let name = if what == "keys" { "live-back".to_owned() } else { format!("live-open-{what}") };
-    choose(browser, &by_testid(&name)).await;
-    wait_for_element(browser, &format!("[data-beside={what}]")).await;
+/// Clicks a button that opens a confirmation dialog, and confirms.
+pub(super) async fn confirm(browser: &Browser, testid: &str) {
+    click(browser, testid).await;
+    click(browser, "live-confirm-yes").await;
+    wait_for_count(browser, &by_testid("live-confirm"), 0).await;
 }
 
 /// Shows the address field, which is hidden while the page is connected.
 pub(super) async fn show_address(browser: &Browser) {
     if count(browser, "[data-testid=live-address]").await == 0 {
-        set(browser, "live-through", "…").await;
+        set(browser, "live-node", "…").await;
     }
     wait_for_element(browser, "[data-testid=live-address]").await;
 }
@@ -139,12 +186,38 @@ pub(super) async fn connect_to(browser: &Browser, address: &str) {
     browser.click("[data-testid=live-connect]").await;
 }
 
-pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
-    open_panel(browser, "keys").await;
-    choose(browser, "[data-testid=live-write-set]").await;
+/// Submits the form for a new key. `kind` is `register`, `counter` or `set`.
+pub(super) async fn submit_write(browser: &Browser, kind: &str, key: &str, content: &str) {
+    open_tab(browser, "keys").await;
+    choose(browser, &by_testid(&format!("live-type-{kind}"))).await;
     fill(browser, "[data-testid=live-key]", key).await;
-    fill(browser, "[data-testid=live-content]", value).await;
-    browser.click("[data-testid=live-write-send]").await;
+    fill(browser, "[data-testid=live-content]", content).await;
+    click(browser, "live-write-send").await;
+}
+
+/// Writes a key, and waits until the editor has selected it.
+pub(super) async fn write_in_page(browser: &Browser, kind: &str, key: &str, content: &str) {
+    submit_write(browser, kind, key, content).await;
+    browser.text(&by_testid("live-key-title"), |text| text == key).await;
+}
+
+pub(super) async fn set_in_page(browser: &Browser, key: &str, value: &str) {
+    write_in_page(browser, "register", key, value).await;
+}
+
+/// Sets a register through a node's HTTP API.
+pub(super) async fn put(cluster: &Cluster, node: u16, key: &str, value: Value) {
+    let path = format!("keys/{}", url::form_urlencoded::byte_serialize(key.as_bytes()).collect::<String>());
+    let (status, body) = cluster.send(node, reqwest::Method::PUT, &path, &json!({ "value": value })).await;
+    assert_eq!(status, 200, "{body}");
+}
+
+/// Waits until the first node counts `wanted` members with `status`.
+pub(super) async fn wait_for_member_count(cluster: &Cluster, status: &str, wanted: u16) {
+    until(&format!("{wanted} members to be {status}"), LIMIT, async || {
+        (cluster.get(0, "status").await?["members"][status] == wanted).then_some(())
+    })
+    .await;
 }
 
 /// Waits until `field` in every node's response for `path` equals `wanted`.
@@ -208,44 +281,38 @@ pub(super) fn address(cluster: &Cluster, node: u16) -> String {
     cluster.url(node).trim_start_matches("http://").trim_end_matches('/').to_owned()
 }
 
-/// A node that is not part of the demo cluster. It is killed on drop.
-pub(super) struct Running(Child);
-
-impl Running {
-    pub(super) fn node(name: &str, listen: &str, join: &str) -> Self {
-        let child = settings::node_binary()
-            .args(["run", "--insecure", "--name", name, "--listen", listen])
-            .args(["--join", &format!("ws://{join}/gossip"), "--log", "warn"])
-            .stdin(Stdio::null())
-            .spawn();
-        Self(child.expect("failed to run the binary"))
-    }
+/// A server that sends the same response to every request.
+pub(super) struct MockServer {
+    pub(super) address: SocketAddr,
+    lines: Arc<Mutex<Vec<String>>>,
 }
 
-impl Drop for Running {
-    fn drop(&mut self) {
-        // Both calls fail only if the process has already exited.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+impl MockServer {
+    pub(super) fn start(status: &str, headers: &str, body: &str) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
+        let address = listener.local_addr().expect("a bound listener has an address");
+        let length = body.len();
+        let response = format!(
+            "HTTP/1.1 {status}\r\n{headers}content-length: {length}\r\nconnection: close\r\n\r\n{body}"
+        );
+        let lines = Arc::<Mutex<Vec<String>>>::default();
+        let received = Arc::clone(&lines);
+        thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let head = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head: Vec<String> = head.take_while(|line| !line.is_empty()).collect();
+                received.lock().expect("the lock is not poisoned").extend(head);
+                // The browser may disconnect early.
+                let _ = stream.write_all(response.as_bytes());
+            }
+        });
+        Self { address, lines }
     }
-}
 
-/// Starts a server that sends the same response to every request, and returns its address.
-pub(super) fn serve_response(status: &str, headers: &str, body: &str) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has a free port");
-    let address = listener.local_addr().expect("a bound listener has an address");
-    let length = body.len();
-    let answer =
-        format!("HTTP/1.1 {status}\r\n{headers}content-length: {length}\r\nconnection: close\r\n\r\n{body}");
-    thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let mut lines = BufReader::new(&stream).lines();
-            while lines.next().and_then(Result::ok).is_some_and(|line| !line.is_empty()) {}
-            // The browser may disconnect early.
-            let _ = stream.write_all(answer.as_bytes());
-        }
-    });
-    address
+    /// Returns the request lines and the headers of all requests so far.
+    pub(super) fn requests(&self) -> String {
+        self.lines.lock().expect("the lock is not poisoned").join("\n")
+    }
 }
 
 /// Opens the current URL in a new tab and switches to it.

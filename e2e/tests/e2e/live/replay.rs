@@ -1,6 +1,6 @@
 //! Replay of the traces that the members of a live cluster have recorded.
 
-use super::page::{cluster_page, kill, show_table, wait_for_all_nodes, wait_for_members, wait_for_state};
+use super::page::{cluster_page, kill, open_tab, wait_for_all_nodes, wait_for_members, wait_for_state};
 use crate::lab::page::{by_testid, click, step, view};
 use reqwest::Method;
 use rumormill_e2e::{Browser, until};
@@ -20,7 +20,7 @@ async fn is_at(browser: &Browser, place: &str) -> bool {
 #[tokio::test]
 async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     let (cluster, _server, browser) = cluster_page(4).await;
-    show_table(&browser).await;
+    open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "alive", 4).await;
     let session = json!({ "value": "x", "ttl_ms": 5_000 });
     let (status, answer) = cluster.send(3, Method::PUT, "keys/session/42", &session).await;

@@ -4,9 +4,11 @@
 
 use super::mock_node::{Behaviour, FIRST_SECOND, Fake};
 use super::page::{
-    LIMIT, choose, connect_to, count, fill, open_panel, set_in_page, show_address, show_table,
-    wait_for_element, wait_for_observed_node, wait_for_state,
+    LIMIT, choose, confirm, connect_to, count, fill, open_tab, select_key, show_address, submit_write, texts,
+    wait_for_element, wait_for_observed_node, wait_for_outcome, wait_for_state, wait_for_text,
+    wait_for_value,
 };
+use crate::lab::page::{by_testid, click};
 use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -39,6 +41,16 @@ async fn page_of(fake: &Fake) -> (FileServer, Browser) {
     (server, browser)
 }
 
+/// Selects the event rows.
+const EVENTS: &str = "[data-testid=live-event]";
+
+/// Opens the Events tab, and shows the connection events, which are the only ones that the mock lists.
+async fn show_events(browser: &Browser) {
+    open_tab(browser, "events").await;
+    click(browser, "live-category-connections").await;
+    wait_for_text(browser, "live-event-table", &["Connection opened"]).await;
+}
+
 async fn until_updates_sent(fake: &Fake, times: u64, limit: Duration) {
     until(&format!("the node to send {times} updates"), limit, async || {
         (fake.updates_sent() >= times).then_some(())
@@ -59,9 +71,8 @@ async fn event_flood_is_sampled_and_page_stays_responsive() {
     browser.script(frames, vec![]).await;
     let before = fake.updates_sent();
     until_updates_sent(&fake, before + 60, LIMIT).await;
-    open_panel(&browser, "events").await;
-    browser.text("[data-testid=live-events-flood]", |text| text.contains("the newest 2,000 are kept")).await;
-    browser.text("[data-testid=live-events-dropped]", |text| text.contains("dropped at source")).await;
+    show_events(&browser).await;
+    wait_for_text(&browser, "live-events-dropped", &["The node dropped"]).await;
     let spans = browser.script("return window.frames_ms.sort((a, b) => a - b)", vec![]).await;
     let spans: Vec<f64> = serde_json::from_value(spans).expect("milliseconds");
     let p95 = spans[spans.len() * 95 / 100];
@@ -71,15 +82,17 @@ async fn event_flood_is_sampled_and_page_stays_responsive() {
     );
 
     // The page still responds to input.
-    browser.click("[data-testid=live-events-pause]").await;
-    browser.text("[data-testid=live-events-behind]", |text| text.contains("behind")).await;
-    browser.click("[data-testid=live-events-pause]").await;
-    show_table(&browser).await;
-    open_panel(&browser, "keys").await;
-    browser.text("[data-testid=live-value-kept]", |text| text != "0").await;
-    let lines = count(&browser, "[data-testid=live-event-list] li").await;
-    assert!(lines <= 400, "{lines} lines are in the page");
+    click(&browser, "live-events-pause").await;
+    wait_for_element(&browser, "[data-testid=live-events-pause][aria-pressed=true]").await;
+    let paused = texts(&browser, EVENTS).await;
+    assert!(paused.len() <= 400, "{} rows are in the page", paused.len());
+    until_updates_sent(&fake, fake.updates_sent() + 20, LIMIT).await;
+    assert_eq!(texts(&browser, EVENTS).await, paused, "a paused table does not change");
+    click(&browser, "live-events-pause").await;
+    until("new events", LIMIT, async || (texts(&browser, EVENTS).await != paused).then_some(())).await;
     browser.screenshot("live-flood").await;
+    open_tab(&browser, "keys").await;
+    browser.text("[data-testid=live-value-kept]", |text| text != "0").await;
     show_address(&browser).await;
     browser.click("[data-testid=live-disconnect]").await;
     wait_for_state(&browser, "idle").await;
@@ -100,17 +113,12 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
     for (frame, words) in cases {
         let fake = Fake::start(Behaviour { frame: Some(frame), ..Behaviour::default() }).await;
         connect_to(&browser, &fake.address().to_string()).await;
-        let trouble = browser
-            .text("[data-testid=live-trouble]", |text| {
-                text.contains("Other version")
-                    && text.contains(words)
-                    && text.contains(&fake.address().to_string())
-            })
-            .await;
-        assert!(trouble.contains("open the dashboard that the node itself serves"), "{trouble}");
+        let parts = ["Incompatible version", words, &fake.address().to_string(), "own dashboard"];
+        wait_for_text(&browser, "live-failure", &parts).await;
         wait_for_state(&browser, "waiting").await;
-        browser.text("[data-testid=live-value-kept]", |text| text == "0").await;
-        wait_for_element(&browser, ".live-body.is-stale").await;
+        open_tab(&browser, "keys").await;
+        wait_for_value(&browser, "kept", "0").await;
+        wait_for_element(&browser, "[data-testid=live-content-area].is-stale").await;
     }
     browser.screenshot("live-damaged").await;
     browser.assert_quiet_console().await;
@@ -120,7 +128,7 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
 async fn different_cluster_at_same_address_is_reported() {
     let first = Fake::start(Behaviour { cluster: "before", ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&first).await;
-    browser.text("[data-testid=source-facts]", |facts| facts.contains("cluster before")).await;
+    browser.text("[data-testid=source-facts]", |facts| facts.contains("before")).await;
     let address = first.address();
     drop(first);
     wait_for_state(&browser, "waiting").await;
@@ -134,10 +142,8 @@ async fn different_cluster_at_same_address_is_reported() {
         }
     })
     .await;
-    let words = browser
-        .text("[data-testid=live-other-cluster]", |text| text.contains("belongs to cluster after now"))
+    wait_for_text(&browser, "live-other-cluster", &["belongs to the cluster after", "no longer to before"])
         .await;
-    assert!(words.contains("a node of cluster before"), "{words}");
     wait_for_state(&browser, "live").await;
     browser.screenshot("live-other-cluster").await;
     browser.click("[data-testid=live-other-cluster-close]").await;
@@ -151,13 +157,13 @@ async fn different_cluster_at_same_address_is_reported() {
 async fn read_only_role_disables_writes() {
     let fake = Fake::start(Behaviour { is_read_only: true, ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&fake).await;
-    browser.text("#live-write-help", |text| text.contains("role read")).await;
-    assert_eq!(
-        count(&browser, "[data-testid=live-delete-kept]:disabled, [data-testid=live-write-send]:disabled")
-            .await,
-        2
-    );
-    assert_eq!(count(&browser, "[data-testid=live-open-tab]").await, 0);
+    open_tab(&browser, "keys").await;
+    select_key(&browser, "kept").await;
+    browser.text("#live-write-help", |text| text.contains("needs the role write")).await;
+    assert_eq!(count(&browser, "[data-testid=live-write-send]:disabled").await, 1);
+    assert_eq!(count(&browser, &by_testid("live-delete")).await, 0);
+    open_tab(&browser, "nodes").await;
+    assert_eq!(count(&browser, &by_testid("live-join")).await, 0);
 }
 
 #[tokio::test]
@@ -165,8 +171,8 @@ async fn rejected_write_shows_reason_and_keeps_input() {
     let why = "403: this token may read, not write";
     let fake = Fake::start(Behaviour { refuses: Some(why), ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&fake).await;
-    set_in_page(&browser, "config/color", "teal").await;
-    browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains(why)).await;
+    submit_write(&browser, "register", "config/color", "teal").await;
+    wait_for_outcome(&browser, "rejected", why).await;
     let typed =
         "return ['live-key', 'live-content'].map(id => document.querySelector(`[data-testid=${id}]`).value)";
     assert_eq!(browser.script(typed, vec![]).await, json!(["config/color", "teal"]));
@@ -175,10 +181,10 @@ async fn rejected_write_shows_reason_and_keeps_input() {
         0,
         "it is not there"
     );
-    browser.click("[data-testid=live-delete-kept]").await;
-    browser.click("[data-testid=live-delete-sure]").await;
-    browser.text("[data-testid=live-fate][data-fate=refused]", |text| text.contains("delete kept")).await;
-    assert_eq!(count(&browser, "[data-testid=live-fate]").await, 1, "the second result replaces the first");
+    select_key(&browser, "kept").await;
+    confirm(&browser, "live-delete").await;
+    wait_for_outcome(&browser, "rejected", "delete kept").await;
+    assert_eq!(count(&browser, &by_testid("live-outcome")).await, 1, "the second result replaces the first");
     wait_for_state(&browser, "live").await;
     browser.assert_quiet_console().await;
 }
@@ -190,7 +196,7 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
     let fake = Fake::start(behaviour).await;
     let (_server, browser) = page_of(&fake).await;
-    wait_for_element(&browser, "[data-testid=live-event-list] li").await;
+    show_events(&browser).await;
     let before = fake.updates_sent();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
     until_updates_sent(&fake, before + 600, LIMIT).await;
@@ -199,7 +205,7 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
     // Chromium may have closed the frozen tab's connection and logged that, in which case the page has
     // reconnected. In both cases the newest event must be from after the ten minutes, by the node's clock.
     let newest =
-        "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-event-list] time')].map(time => {
+        "return Math.max(0, ...[...document.querySelectorAll('[data-testid=live-event] time')].map(time => {
         const [hours, minutes, seconds] = time.textContent.split(':').map(Number);
         return hours * 3600 + minutes * 60 + seconds || 0;
     }))";
@@ -208,7 +214,7 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
         (second >= (FIRST_SECOND + before + 600) as f64).then_some(())
     })
     .await;
-    assert_eq!(count(&browser, ".live-body.is-stale").await, 0);
+    assert_eq!(count(&browser, ".is-stale").await, 0);
 }
 
 /// A page that is served over HTTPS may open unencrypted connections only to loopback addresses.
@@ -223,7 +229,7 @@ async fn https_page_explains_blocked_plain_connection() {
     fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", fake.address().port()))
         .await;
     choose(&browser, "[data-testid=live-connect]").await;
-    browser.text("[data-testid=live]", |text| text.contains("This page came over https")).await;
+    browser.text("[data-testid=live]", |text| text.contains("mixed content")).await;
     browser.screenshot("live-mixed-content").await;
     fill(&browser, "[data-testid=live-address]", &format!("ws://{}", fake.address())).await;
     choose(&browser, "[data-testid=live-connect]").await;
@@ -250,9 +256,8 @@ async fn blocked_storage_is_reported_and_page_still_works() {
         .script("location.hash = arguments[0]", vec![json!(format!("#/live?node={}", fake.address()))])
         .await;
     wait_for_state(&browser, "live").await;
-    browser
-        .text("[data-testid=live] [data-testid=source-facts]", |facts| facts.contains("as seen by fake"))
-        .await;
+    wait_for_observed_node(&browser, "fake").await;
+    open_tab(&browser, "keys").await;
     fill(&browser, "[data-testid=live-key]", "k").await;
     assert_eq!(count(&browser, "[data-testid=unstored]").await, 0, "the notice is shown only once");
     browser.assert_quiet_console().await;
@@ -270,8 +275,9 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": WATCH_MEMORY })).await;
     browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
     wait_for_observed_node(&browser, "fake").await;
+    show_events(&browser).await;
     let mut taken = Vec::new();
-    // The page's history is full after ten minutes, so the baseline is taken later.
+    // The page's traffic history is full after ten minutes, so the baseline is taken later.
     for seconds in [900, 1_200, 1_800, 2_400, 3_000, 3_600] {
         until_updates_sent(&fake, seconds, LIMIT * 3).await;
         let figures = at_rest(&browser).await;
