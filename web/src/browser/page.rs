@@ -327,6 +327,11 @@ pub fn has_focus(id: &str) -> bool {
         .is_some_and(|element| element.id() == id)
 }
 
+/// Returns `true` if no element has the focus, or if the focused element has been hidden.
+pub fn is_focus_lost() -> bool {
+    select(":focus:not([hidden], [hidden] *)").is_none()
+}
+
 /// Focuses the element with this `id`, opening any enclosing `details` and selecting any text in it.
 pub fn focus(id: &str) {
     if let Some(element) = element::<HtmlElement>(id) {

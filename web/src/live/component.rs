@@ -6,6 +6,7 @@ use super::dial::address::NodeAddress;
 use super::dial::connection::Input;
 use super::dial::failover::Failover;
 use super::dial::{credentials, parse_address, recents};
+use super::layout::CONTENT_ID;
 use super::member::BrowserNode;
 use super::model::lab_copy;
 use super::model::link::{Link, Tab};
@@ -100,6 +101,8 @@ pub struct Live {
     pub(super) is_active: bool,
     /// The connected node's write count as last passed to the tabs, and the time of that in milliseconds.
     pub(super) store_revision: (u64, u64),
+    /// Whether the tab or the selection has changed since the last render.
+    has_navigated: bool,
     rendered_ms: u64,
     pub(super) is_dirty: bool,
     _ticks: Interval,
@@ -138,6 +141,7 @@ impl Component for Live {
             is_utc: page::stored(UTC_KEY).as_deref() == Some("on"),
             is_active: ctx.props().active,
             store_revision: (0, 0),
+            has_navigated: false,
             rendered_ms: 0,
             is_dirty: false,
             _ticks: Interval::new(TICK_MS, move || tick.emit(())),
@@ -252,6 +256,10 @@ impl Component for Live {
         if let Some(id) = self.focus.take_if(|id| page::has_element(id)) {
             page::focus(id);
         }
+        // A link usually disappears with the page that contains it, and keyboard users would lose their place.
+        if std::mem::take(&mut self.has_navigated) && ctx.props().active && page::is_focus_lost() {
+            page::focus(CONTENT_ID);
+        }
         if let Some(status) = self.session.model.borrow().status.as_ref().filter(|_| ctx.props().active) {
             page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));
         }
@@ -302,7 +310,7 @@ impl Live {
         if link.tab != self.link.tab {
             page::to_top();
         }
-        self.link = link;
+        (self.link, self.has_navigated) = (link, true);
         match node {
             Some(node) => self.connect_to(&node, false, ctx),
             None => self.update_url(ctx, false),
@@ -311,7 +319,7 @@ impl Live {
 
     /// Navigates to a tab or a selection, and adds a browser history entry.
     pub(super) fn open(&mut self, link: Link, ctx: &Context<Self>) {
-        self.link = link;
+        (self.link, self.has_navigated) = (link, true);
         self.update_url(ctx, true);
     }
 
