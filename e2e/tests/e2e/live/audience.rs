@@ -23,7 +23,7 @@ async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
     open_second_tab(&browser).await;
     wait_for_element(&browser, "[data-testid=room].has-heard").await;
     browser
-        .text("[data-testid=room]", |text| text.contains("Heard from n") && text.contains("rumors = 1"))
+        .text("[data-testid=room]", |text| text.contains("Received from n") && text.contains("rumors = 1"))
         .await;
 
     let status = async |url: String| {

@@ -38,7 +38,10 @@ async fn link_picture_tables_and_recording_are_exported() {
     let recording = fs::read_to_string(downloads.file(".jsonl").await).expect("text");
     let mut lines = recording.lines();
     let header: Value = serde_json::from_str(lines.next().expect("missing header")).expect("JSON");
-    assert!(header["of"].as_str().is_some_and(|of| of.contains("memory of 3 members")), "{header}");
+    assert!(
+        header["of"].as_str().is_some_and(|of| of.contains("3 members, collected through n1")),
+        "{header}"
+    );
     let records: Vec<TraceRecord> =
         lines.map(|line| serde_json::from_str(line).expect("invalid record")).collect();
     let is_write = |record: &TraceRecord| matches!(&record.event, TraceEvent::Wrote { key, .. } if key.as_str() == "color");

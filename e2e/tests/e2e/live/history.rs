@@ -12,7 +12,8 @@ use serde_json::json;
 #[tokio::test]
 async fn versions_are_compared_and_rolled_back() {
     let (cluster, browser) = cluster_and_page(2).await;
-    let config = |pool: u32| json!({ "host": "db", "pool": pool });
+    // A long JSON value is compared field by field.
+    let config = |pool: u32| json!({ "host": "db".repeat(50), "pool": pool });
     for (node, pool) in [(0, 10), (1, 20), (0, 0)] {
         put(&cluster, node, "app/db", config(pool)).await;
         wait_for_all_nodes(&cluster, "keys/app%2Fdb", "value", config(pool)).await;

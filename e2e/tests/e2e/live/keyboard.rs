@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, address, count, quick_cluster, wait_for_element, wait_for_outcome, wait_for_state, wait_for_tab,
     wait_for_text,
 };
-use crate::lab::page::{ENTER, ESCAPE, RIGHT, TAB, by_testid, click, focused, press, tab_to};
+use crate::lab::page::{ENTER, ESCAPE, RIGHT, TAB, by_testid, focused, press, tab_to};
 use crate::page_checks::{check, with_axe};
 use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::json;

@@ -31,7 +31,7 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     let words = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
     assert!(words.starts_with("This is a model, not a prediction."), "{words}");
     assert!(
-        words.contains("4 members (1 of them down, and crashed here once it plays)")
+        words.contains("4 nodes (1 down, simulated as a crash at the start)")
             && words.contains("2 entries")
             && words.contains("round trips"),
         "{words}"
