@@ -38,7 +38,7 @@ impl Server {
     /// Panics if the process exits, or does not listen in time.
     pub async fn node(address: &str, arguments: &[&str]) -> Self {
         let mut command = settings::node_binary();
-        command.args(["run", "--listen", address]).args(arguments);
+        command.args(["run", "--listen", address]).args(arguments).env("RUMORMILL_PAGE", settings::dist());
         Self::start("rumormill run", command, address).await
     }
 

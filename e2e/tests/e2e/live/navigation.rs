@@ -5,7 +5,7 @@ use super::page::{
     wait_for_members, wait_for_observed_node, wait_for_script, wait_for_tab, wait_for_text,
 };
 use crate::lab::page::{TAB, by_testid, click, focused, press};
-use rumormill_e2e::{Browser, Cluster};
+use rumormill_e2e::{Browser, Cluster, Server, free_address};
 use serde_json::json;
 
 const TABS: [(&str, &str); 6] = [
@@ -19,7 +19,9 @@ const TABS: [(&str, &str); 6] = [
 
 #[tokio::test]
 async fn tabs_have_urls_and_released_links_open() {
-    let cluster = Cluster::demo(10, &[]).await;
+    let cluster = Cluster::demo(2, &[]).await;
+    let _tenth =
+        Server::node(&free_address(), &["--insecure", "--name", "n10", "--join", &cluster.url(0)]).await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
     wait_for_observed_node(&browser, "n1").await;
@@ -39,7 +41,7 @@ async fn tabs_have_urls_and_released_links_open() {
     browser.client().forward().await.expect("failed to navigate forward");
     wait_for_tab(&browser, "nodes").await;
     browser.reload().await;
-    wait_for_members(&browser, "alive", 10).await;
+    wait_for_members(&browser, "alive", 3).await;
 
     let mut reached = Vec::new();
     for _ in 0..10 {
@@ -54,7 +56,7 @@ async fn tabs_have_urls_and_released_links_open() {
     }
 
     let names = "[data-testid=live-member] td:first-child";
-    let mut expected: Vec<String> = (1..=10).map(|number| format!("n{number}")).collect();
+    let mut expected = ["n1", "n2", "n10"];
     click(&browser, "live-sort-node").await;
     assert_eq!(texts(&browser, names).await, expected);
     click(&browser, "live-sort-node").await;
