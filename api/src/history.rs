@@ -15,6 +15,9 @@ pub struct KeyHistory {
     pub enabled: bool,
     /// The versions, newest first. The current version comes first.
     pub versions: Vec<VersionView>,
+    /// Whether earlier versions of the key have been purged.
+    #[serde(default)]
+    pub purged: bool,
 }
 
 /// Response to `GET history/changes`: the recent versions of all registers.
@@ -39,7 +42,7 @@ pub struct ChangeList {
 pub struct VersionView {
     /// Key of the register.
     pub key: String,
-    /// ID of the write as 16 hexadecimal digits, equal on all nodes. It is not the entry's `ETag`.
+    /// ID of the write as 16 hexadecimal digits, equal on all nodes. It is not the entry's `version` or `ETag`.
     pub id: String,
     /// The value. Absent for a delete.
     #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
@@ -94,6 +97,8 @@ pub struct PurgeView {
     pub key: String,
     /// Number of versions that the responding node has removed.
     pub purged: u64,
+    /// Whether the key has a current value, which a purge does not remove.
+    pub has_value: bool,
 }
 
 /// Request body of `POST rollback/keys/{key}`.
@@ -102,7 +107,7 @@ pub struct PurgeView {
 #[serde(default, deny_unknown_fields)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct KeyRollback {
-    /// ID of the version to restore. Defaults to the version before the current one.
+    /// ID of the version to restore. Defaults to the latest version that differs from the current one.
     pub version: Option<String>,
     /// Only report the change.
     pub dry_run: bool,

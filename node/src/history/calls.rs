@@ -24,14 +24,18 @@ impl NodeHandle {
     /// Fails if the key is invalid or the node has stopped.
     pub async fn history(&self, key: &str, limit: usize) -> Result<KeyHistory, HistoryError> {
         let name = Key::new(key)?;
-        let timeline =
-            self.read_history(move |state, store| Timeline::new(&state.table, store, &name, |_| true));
+        let read = self.read_history(move |state, store| {
+            (
+                Timeline::new(&state.table, store, &name, |_| true),
+                state.marks.until_us(name.as_str()).is_some(),
+            )
+        });
         let mut history = KeyHistory::default();
-        if let Some(timeline) = timeline.await? {
+        if let Some((timeline, is_purged)) = read.await? {
             let versions =
                 timeline.newest_first().filter(|version| version.content != Content::Ttl).take(limit);
             history.versions = versions.map(|it| it.view(key, Some(it.id) == timeline.current)).collect();
-            history.enabled = true;
+            (history.enabled, history.purged) = (true, is_purged);
         }
         Ok(history)
     }
@@ -118,13 +122,14 @@ impl NodeHandle {
                 last.max(state.marks.until_us(name.as_str()))
             });
             let until_us = live.chain(recorded).fold(store.unix(driver.now()).as_micros(), u64::max);
+            let has_value = store.get(&name).next().is_some();
             let count = || history.as_ref().map_or(0, |history| history.lock().purged);
             let (before, value) = (count(), Value::json(&until_us.into())?);
             write::apply(driver, &mark, Checked::Set(value, None), None)?;
-            Ok::<_, ChangeError>(count() - before)
+            Ok::<_, ChangeError>((count() - before, has_value))
         });
         let mut view = PurgeView::default();
-        (view.key, view.purged) = (key.to_owned(), purged.await??);
+        (view.key, (view.purged, view.has_value)) = (key.to_owned(), purged.await??);
         if let Some(saver) = &self.0.history {
             saver.flush().await;
         }

@@ -1,9 +1,8 @@
 //! The errors of history and rollback calls.
 
 use crate::handle::Stopped;
-use crate::runtime::clock;
 use crate::write::ChangeError;
-use rumormill_core::store::InvalidKey;
+use rumormill_core::store::{InvalidKey, Kind};
 
 /// The reason that a history or rollback call failed. Unless stated otherwise, nothing was written.
 #[non_exhaustive]
@@ -13,7 +12,7 @@ pub enum HistoryError {
     #[error("this node records no history, because `history_bytes_max` is 0; use another node")]
     Disabled,
     /// The node does not have the requested version.
-    #[error("this node has no {} of '{key}'; list its versions with `rumormill history`", describe(.version.as_deref()))]
+    #[error("{}", describe_missing(.key, .version.as_deref()))]
     #[non_exhaustive]
     NoSuchVersion {
         /// The key.
@@ -31,10 +30,29 @@ pub enum HistoryError {
         /// The key.
         key: String,
     },
+    /// The value before the current one had a TTL, so it was not recorded.
+    #[error(
+        "the previous value of '{key}' had a TTL and was not recorded; select an earlier version from \
+         `rumormill history` with --to"
+    )]
+    #[non_exhaustive]
+    PreviousHadTtl {
+        /// The key.
+        key: String,
+    },
+    /// The key is a counter, a set or a multi-value register.
+    #[error("cannot roll back '{key}': it is a {kind}, and a {kind} has no history")]
+    #[non_exhaustive]
+    NotRegister {
+        /// The key.
+        key: String,
+        /// The key's kind.
+        kind: Kind,
+    },
     /// The history does not reach back to the requested time.
     #[error(
-        "this node's history is complete only for the last {} s; choose a later time, or use another node",
-        clock::unix().as_micros().saturating_sub(*.since_us) / 1_000_000
+        "this node's history is incomplete before {since_us} (Unix time in microseconds), usually because of the \
+         node's first start, a crash or eviction; choose a later time, or roll back single keys"
     )]
     #[non_exhaustive]
     TooOld {
@@ -73,8 +91,16 @@ pub enum HistoryError {
     Change(#[from] ChangeError),
 }
 
-fn describe(version: Option<&str>) -> String {
-    version.map_or_else(|| "earlier version".to_owned(), |id| format!("version {id}"))
+fn describe_missing(key: &str, version: Option<&str>) -> String {
+    match version {
+        None => {
+            format!("this node has no earlier value of '{key}'; list its versions with `rumormill history`")
+        }
+        Some(id) => format!(
+            "this node has no version {id} of '{key}'; use a VERSION from `rumormill history`, which differs from \
+             the `version` that `rumormill get --json` shows"
+        ),
+    }
 }
 
 impl From<Stopped> for HistoryError {

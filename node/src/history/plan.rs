@@ -8,7 +8,7 @@ use rumormill_api::exact::Json;
 use rumormill_api::history::{RollbackChange, RollbackView, SkippedKey};
 use rumormill_core::Store;
 use rumormill_core::hash::{chain, part};
-use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, Reading, Value, WriteError};
+use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, Reading, Value};
 use std::collections::BTreeSet;
 
 /// Maximum number of stored keys, and of deleted keys, that one call to the driver examines.
@@ -33,34 +33,27 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Plans the rollback of one key to `version`, or else to the version before the current one.
+    /// Plans the rollback of one key to `version`, or else to the latest version with another value.
     pub(super) fn for_key(
         state: &State,
         store: &Store,
         key: &Key,
         version: Option<&str>,
     ) -> Result<Self, HistoryError> {
-        let timeline = Timeline::new(&state.table, store, key, |_| true);
-        let missing =
-            || HistoryError::NoSuchVersion { key: key.to_string(), version: version.map(str::to_owned) };
-        let mut versions = timeline.newest_first().peekable();
-        let target = match version {
-            Some(id) => versions.find(|version| format_id(version.id) == id),
-            None => {
-                let has_ttl = store.register_writes(key).0.iter().any(|write| write.expires);
-                let current = versions.next_if(|version| has_ttl || Some(version.id) == timeline.current);
-                let previous = versions.find(|version| !version.is_lost);
-                if previous.is_some() && current.is_some_and(|current| current.has_gap) {
-                    return Err(HistoryError::PreviousUnknown { key: key.to_string() });
-                }
-                previous
-            }
-        };
-        let target = target.filter(|version| version.content != Content::Ttl).ok_or_else(missing)?;
-        if let Some(existing) = store.get(key).map(|it| it.kind()).find(|kind| *kind != Kind::Register) {
-            let error = WriteError::WrongKind { key: key.clone(), existing };
-            return Err(HistoryError::Change(error.into()));
+        if let Some(kind) = store.get(key).map(|it| it.kind()).find(|kind| *kind != Kind::Register) {
+            return Err(HistoryError::NotRegister { key: key.to_string(), kind });
         }
+        let timeline = Timeline::new(&state.table, store, key, |_| true);
+        let target = match version {
+            Some(id) => {
+                timeline.newest_first().find(|it| it.content != Content::Ttl && format_id(it.id) == id)
+            }
+            None => previous(&timeline, store, key)?,
+        };
+        let target = target.ok_or_else(|| HistoryError::NoSuchVersion {
+            key: key.to_string(),
+            version: version.map(str::to_owned),
+        })?;
         let mut plan = Self::default();
         plan.restore(store, key, Some(target));
         Ok(plan)
@@ -119,6 +112,10 @@ impl Plan {
                 self.skipped.push((key.clone(), "purged"))
             }
             Past::Unknown => return Err(HistoryError::Gap { key: key.to_string() }),
+            // The unrecorded predecessor of the first version may be a purged delete.
+            Past::Ttl if !has_ttl && state.marks.until_us(key.as_str()).is_some() => {
+                self.skipped.push((key.clone(), "purged"));
+            }
             past if has_ttl || past == Past::Ttl => self.skipped.push((key.clone(), "ttl")),
             Past::Version(delete) => self.restore(store, key, Some(delete)),
             // A purge can leave only the later life of a key that was deleted and created again.
@@ -173,4 +170,29 @@ impl Plan {
         view.skipped = self.skipped.iter().map(skipped).collect();
         view
     }
+}
+
+/// Returns the latest version that differs from the current one and did not lose a conflict.
+fn previous<'a>(
+    timeline: &'a Timeline,
+    store: &Store,
+    key: &Key,
+) -> Result<Option<&'a Version>, HistoryError> {
+    let has_ttl = store.register_writes(key).0.iter().any(|write| write.expires);
+    let mut versions = timeline.newest_first().peekable();
+    let current = versions.next_if(|version| has_ttl || Some(version.id) == timeline.current);
+    let mut has_gap = current.is_some_and(|current| current.has_gap);
+    for version in versions.filter(|version| !version.is_lost) {
+        if current.is_some_and(|current| current.content == version.content && current.value == version.value)
+        {
+            has_gap |= version.has_gap;
+        } else if has_gap {
+            return Err(HistoryError::PreviousUnknown { key: key.to_string() });
+        } else if version.content == Content::Ttl {
+            return Err(HistoryError::PreviousHadTtl { key: key.to_string() });
+        } else {
+            return Ok(Some(version));
+        }
+    }
+    Ok(None)
 }

@@ -75,6 +75,22 @@ impl Replica {
         self.store.delete(&key(name), now()).1.news.expect("a rumor").delta
     }
 
+    fn lease(&mut self, name: &str, seconds: u64) -> Delta {
+        let ttl = Some(rumormill_core::Duration::from_secs(seconds));
+        self.store
+            .set(&key(name), text("lease"), ttl, now())
+            .expect("a register")
+            .news
+            .expect("a rumor")
+            .delta
+    }
+
+    /// Returns the JSON text that a rollback to the previous value writes.
+    fn previous(&self, name: &str) -> Result<String, HistoryError> {
+        let view = Plan::for_key(&self.history.lock(), &self.store, &key(name), None)?.view(false);
+        Ok(view.changes[0].value.as_ref().map_or("deleted", |value| value.0.get()).to_owned())
+    }
+
     fn purge(&mut self, name: &str) {
         let until = Value::json(&now().as_micros().into()).expect("a valid value");
         self.store.set(&key(&mark_key(name)), until, None, now()).expect("a register");
@@ -266,6 +282,57 @@ fn prefix_plan_restores_deletes_and_lists_the_rest() {
     let skipped = ["hits: counter", "lease: ttl", "tags: set", "was-ttl: ttl"];
     assert_eq!(a.plan(before).expect("no gap"), [changes, skipped].concat());
     assert!(a.versions("lease").is_empty() && a.versions("hits").is_empty());
+}
+
+#[test]
+fn key_that_had_a_ttl_and_was_created_again_is_not_deleted() {
+    let [mut a, mut b, mut c] = ["a", "b", "c"].map(Replica::new);
+    let mut rumors = vec![a.lease("deleted", 600)];
+    let before = now();
+    rumors.extend([a.delete("deleted"), a.set("deleted", "permanent")]);
+    rumors.into_iter().for_each(|rumor| b.receive(&a.store, rumor));
+    repair(&mut a.store, &mut c.store);
+    for replica in [&a, &b] {
+        assert_eq!(replica.plan(before).expect("no gap"), ["deleted: ttl"]);
+    }
+    assert_eq!(c.plan(before), Err(HistoryError::Gap { key: "deleted".into() }));
+
+    a.lease("expired", 1);
+    let before = now();
+    assert!(a.history.lock().table.get("expired").is_none(), "a value with a TTL uses no memory");
+    a.store.expire(Instant::from_micros(before.as_micros() + 2_000_000));
+    assert!(a.store.register(&key("expired")).is_none());
+    a.set("expired", "permanent");
+    assert_eq!(a.plan(before).expect("no gap"), ["expired: ttl"]);
+}
+
+#[test]
+fn key_that_was_created_after_an_expired_delete_is_deleted() {
+    let mut a = Replica::new("a");
+    a.set("k", "1");
+    a.delete("k");
+    let cutoff = now();
+    a.set("k", "2");
+    assert!(a.history.lock().table.expire(cutoff.as_micros()));
+    assert_eq!(a.plan(cutoff).expect("no gap"), ["k deleted"]);
+}
+
+#[test]
+fn key_rollback_selects_the_latest_different_value() {
+    let [mut a, mut b] = ["a", "b"].map(Replica::new);
+    a.set("k", "good");
+    repair(&mut a.store, &mut b.store);
+    a.set("k", "bad");
+    a.set("k", "bad");
+    assert_eq!(a.previous("k"), Ok("\"good\"".into()));
+    repair(&mut a.store, &mut b.store);
+    b.set("k", "bad");
+    assert_eq!(b.previous("k"), Err(HistoryError::PreviousUnknown { key: "k".into() }));
+
+    a.lease("k", 600);
+    assert_eq!(a.previous("k"), Ok("\"bad\"".into()));
+    a.set("k", "new");
+    assert_eq!(a.previous("k"), Err(HistoryError::PreviousHadTtl { key: "k".into() }));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The timeline of a key: its recorded versions together with its live writes in the store.
 
 use super::table::Table;
-use super::version::{Author, Content, Version};
+use super::version::{Author, Content, Previous, Version};
 use rumormill_core::Store;
 use rumormill_core::store::Key;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) enum Past<'a> {
     /// The key did not exist yet.
     Absent,
     Version(&'a Version),
-    /// The key had a TTL.
+    /// The key had a TTL, or may have had one.
     Ttl,
     /// The version from that time may be missing.
     Unknown,
@@ -74,9 +74,15 @@ impl Timeline {
             (_, Some(next)) if next.has_gap => Past::Unknown,
             (Some(version), _) if version.content == Content::Ttl => Past::Ttl,
             (Some(version), _) => Past::Version(version),
-            (None, Some(next)) if next.is_creation => Past::Absent,
-            // The first version has no gap and replaced a value, which is unrecorded only if it had a TTL.
+            (None, Some(next)) if next.is_creation && !self.follows_unrecorded(next) => Past::Absent,
+            // The first version has no gap, and replaced a value with a TTL or the tombstone of such a value.
             (None, Some(_)) => Past::Ttl,
         }
+    }
+
+    /// Returns `true` if `version` replaced a write that the timeline does not contain. A value with a TTL leaves
+    /// no record, so its tombstone is the only evidence that the key existed. The time at which it expired is unknown.
+    fn follows_unrecorded(&self, version: &Version) -> bool {
+        matches!(version.previous, Previous::Id(id) if self.versions.iter().all(|other| other.id != id))
     }
 }

@@ -187,9 +187,16 @@ impl Versions {
     /// each removed one is marked.
     pub(super) fn remove(&mut self, leaves_gap: bool, mut matches: impl FnMut(&Version) -> bool) -> usize {
         let (before, mut is_after_removed) = (self.list.len(), false);
+        let mut removed_delete = None;
         self.list.retain_mut(|version| {
             version.has_gap |= leaves_gap && is_after_removed;
+            // A predecessor that is not in the list would be mistaken for a value with a TTL.
+            if !leaves_gap && removed_delete == Some(version.previous) {
+                version.previous = Previous::Nothing;
+            }
             is_after_removed = matches(version);
+            removed_delete =
+                (is_after_removed && version.content == Content::Delete).then_some(Previous::Id(version.id));
             if is_after_removed {
                 self.value_bytes -= version.value_bytes();
             }

@@ -73,8 +73,10 @@ fn failure(error: HistoryError) -> Failure {
         HistoryError::Interrupted { .. } => {
             (StatusCode::CONFLICT, "rollback-interrupted", "Rollback interrupted")
         }
+        HistoryError::NotRegister { .. } => (StatusCode::CONFLICT, "wrong-kind", "Wrong kind of value"),
+        HistoryError::TooOld { .. } => (StatusCode::CONFLICT, "history-too-short", "History is too short"),
         HistoryError::PreviousUnknown { .. }
-        | HistoryError::TooOld { .. }
+        | HistoryError::PreviousHadTtl { .. }
         | HistoryError::Gap { .. }
         | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
     };
@@ -130,7 +132,7 @@ async fn recent_changes(
 ), responses(
     (status = 200, description = "The change, unless the key already has that value", body = RollbackView),
     (status = 404, description = "This node does not have the version"),
-    (status = 409, description = "The history is disabled or has a gap, or the key has another kind"),
+    (status = 409, description = "The history is disabled or has a gap, the previous value had a TTL, or the key has another kind"),
     (status = 507, description = "The store is full"),
 ))]
 async fn rollback_key(
