@@ -1,3 +1,4 @@
+use super::fails;
 use super::fixture::Fixture;
 
 #[test]
@@ -15,12 +16,23 @@ app/hits  cannot restore (counter)
 app/kept  overwrite                 \"1\"
 app/new   delete
 ";
-    assert_eq!(node.run(&format!("{rollback} --dry-run")), format!("{plan}would roll back 3 keys\n"));
+    assert_eq!(
+        node.run(&format!("{rollback} --dry-run")),
+        format!("{plan}would roll back 3 keys; cannot restore 1 key\n")
+    );
+    node.fails(
+        &format!("{rollback} < /dev/null"),
+        2,
+        "and skip 1 key that cannot be restored without confirmation",
+    );
     node.fails(&format!("{rollback} < /dev/null"), 2, "--yes");
-    node.fails("rumormill rollback --prefix app/ --to 1h --yes", 1, "complete only for the last");
+    node.fails("rumormill rollback --prefix app/ --to 1h --yes", 1, "first start, a crash or eviction");
     node.fails("rumormill rollback --prefix app/ --to yesterday", 2, "such as 90s");
     assert_eq!(node.run("rumormill get app/kept"), "2\n");
-    assert_eq!(node.run(&format!("{rollback} --yes")), format!("{plan}rolled back 3 keys\n"));
+    assert_eq!(
+        node.run(&format!("{rollback} --yes")),
+        format!("{plan}rolled back 3 keys; cannot restore 1 key\n")
+    );
     assert_eq!(node.run("rumormill get app/kept; rumormill get app/gone"), "1\n1\n");
     node.fails("rumormill get app/new", 3, "does not exist");
 }
@@ -42,5 +54,58 @@ fn history_needs_the_admin_role_and_can_be_purged() {
     node.run("rumormill del password");
     node.fails("rumormill history password --purge < /dev/null", 2, "--yes");
     assert!(node.run("rumormill history password --purge --yes").starts_with("purged 4 versions"));
-    node.fails("rumormill history password", 3, "no versions");
+    node.fails("rumormill history password", 3, "no versions of 'password'; its history was purged");
+}
+
+#[test]
+fn refused_prefix_rollback_names_a_usable_time() {
+    let node = Fixture::new("rollback-earliest", "");
+    node.run("rumormill set app/new 1");
+    let refusal = node.run("! rumormill rollback --prefix app/ --to 1h 2>&1");
+    assert!(refusal.contains("history --prefix app/") && refusal.contains("rollback KEY"), "{refusal}");
+    let time = refusal.split("--to ").nth(1).and_then(|rest| rest.split(';').next()).expect("a timestamp");
+    let done = node.run(&format!("rumormill rollback --prefix app/ --to {time} --yes"));
+    assert!(done.ends_with("rolled back 1 key\n"), "{done}");
+}
+
+#[test]
+fn errors_name_the_cause_and_the_next_step() {
+    let node = Fixture::new("history-errors", "");
+    node.run(
+        "rumormill set m/s 1; rumormill set m/s 2 --ttl-ms 600000; rumormill set m/s 3; rumormill incr hits",
+    );
+    for (command, code, part) in [
+        ("rollback m/s", 1, "had a TTL"),
+        ("rollback m/s --to 10m", 2, "a time needs --prefix"),
+        ("rollback m/s --to 0123456789abcdef", 3, "differs from the `version`"),
+        ("rollback m/", 3, "use --prefix m/ --to TIME"),
+        ("history m", 3, "use --prefix m"),
+        ("history other", 3, "have no history"),
+        ("rollback hits", 1, "a counter has no history"),
+        ("rollback --prefix m/ --to 2999-01-01T00:00:00Z", 2, "in the future"),
+    ] {
+        node.fails(&format!("rumormill {command}"), code, part);
+    }
+    fails(&["rollback", "--prefix=", "--to", "1s"], 2, &["--prefix", "every key"]);
+}
+
+#[test]
+fn surprising_results_have_a_note_on_stderr() {
+    let node = Fixture::new("history-notes", "");
+    node.run("rumormill set app/a 1; rumormill set app/a 2; rumormill set gone 1; rumormill del gone");
+    let stderr = |command: &str| node.run(&format!("rumormill {command} 2>&1 >/dev/null"));
+    let note = stderr("history --prefix app/ --limit 1");
+    let (_, before) = note.split_once("older changes exist; list them with ").expect("a note");
+    assert!(node.run(&format!("rumormill history --prefix app/ {before}")).ends_with("\"1\"\n"));
+    for (command, part) in [
+        ("history app/a --purge --yes", "keeps the current value"),
+        ("history typo --purge --yes", "check the key's name"),
+        ("token --prefix 'app/*'", "ordinary characters"),
+        ("token --prefix app/,web/", "ordinary characters"),
+    ] {
+        assert!(stderr(command).contains(part), "{command}");
+    }
+    for command in ["history --prefix app/", "history gone --purge --yes", "token --prefix app/"] {
+        assert_eq!(stderr(command), "", "{command}");
+    }
 }

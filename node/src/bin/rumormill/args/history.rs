@@ -23,7 +23,8 @@ pub(crate) struct HistoryArgs {
     /// List the recent changes of the keys with this prefix
     #[arg(long, conflicts_with = "name")]
     pub(crate) prefix: Option<String>,
-    /// List the changes before this time: an age such as 10m, or a timestamp such as 2026-01-31T14:00:00Z
+    /// List the changes before this time: an age such as 10m, or a timestamp such as 2026-01-31T14:00:00Z.
+    /// Cannot be combined with KEY
     #[arg(long, value_name = "TIME", conflicts_with = "name")]
     pub(crate) before: Option<Time>,
     /// Maximum number of versions
@@ -52,9 +53,9 @@ pub(crate) struct RollbackArgs {
     #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
     pub(crate) name: Option<Key>,
     /// Roll back all keys with this prefix: deleted keys return, and keys that were created since are deleted
-    #[arg(long, group = "subject", requires = "to")]
+    #[arg(long, group = "subject", requires = "to", value_parser = restored_prefix)]
     pub(crate) prefix: Option<String>,
-    /// For a key, a version from `rumormill history` [default: the previous version]. For a prefix, an age such as
+    /// For a key, a version from `rumormill history` [default: the latest different value]. For a prefix, an age such as
     /// 10m, or a timestamp such as 2026-01-31T14:00:00Z
     #[arg(long, value_name = "VERSION|TIME")]
     pub(crate) to: Option<String>,
@@ -66,6 +67,15 @@ pub(crate) struct RollbackArgs {
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) target: Target,
+}
+
+/// Validates a prefix to roll back. An empty one is rejected because an unset shell variable would select every key.
+fn restored_prefix(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() {
+        Err("must not be empty, because that would roll back every key")
+    } else {
+        Ok(text.to_owned())
+    }
 }
 
 /// A point in time. Both variants are in microseconds.

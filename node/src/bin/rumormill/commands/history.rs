@@ -28,6 +28,13 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
             confirm(&format!("permanently remove the earlier versions of '{key}' from all nodes"))?;
         }
         let purge: PurgeView = client.send(Method::DELETE, &path, None::<&()>).await.map_err(failed)?;
+        if purge.has_value {
+            eprintln!(
+                "note: a purge keeps the current value of '{key}'; if it is the secret, delete or replace it"
+            );
+        } else if purge.purged == 0 {
+            eprintln!("note: this node has neither a value nor versions of '{key}'; check the key's name");
+        }
         if args.target.json {
             return print_json(&purge);
         }
@@ -39,9 +46,14 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
     let history: KeyHistory = client.get(&format!("{path}?limit={}", args.limit)).await.map_err(failed)?;
     ensure!(history.enabled, HistoryError::Disabled);
     if history.versions.is_empty() {
-        return Err(Exit::missing(format!(
-            "this node has no versions of '{key}'; only registers without a TTL have a history"
-        )));
+        let hint = if history.purged {
+            "its history was purged".to_owned()
+        } else if is_prefix(&client, key.as_str()).await {
+            format!("to list the keys that start with it, use --prefix {key}")
+        } else {
+            "counters, sets, multi-value registers and values with a TTL have no history".to_owned()
+        };
+        return Err(Exit::missing(format!("this node has no versions of '{key}'; {hint}")));
     }
     if args.target.json { print_json(&history) } else { print_versions(&history.versions) }
 }
@@ -54,29 +66,68 @@ async fn changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
     }
     let list: ChangeList = client.get(&path).await.map_err(failed)?;
     ensure!(list.enabled, HistoryError::Disabled);
-    if args.target.json { print_json(&list) } else { print_versions(&list.changes) }
+    if args.target.json {
+        return print_json(&list);
+    }
+    print_versions(&list.changes)?;
+    if let Some(before_us) = list.next_before_us {
+        eprintln!("note: older changes exist; list them with --before {}", timestamp(before_us));
+    }
+    Ok(())
+}
+
+/// Returns the latest change under `prefix`, and the time since which the history is complete.
+async fn latest_change(client: &Client, prefix: &str) -> Result<ChangeList, ClientError> {
+    client.get(&format!("history/changes?prefix={}&limit=1", query_value(prefix))).await
+}
+
+/// Returns `true` if `key` was probably meant as a prefix. It only selects a hint, so errors are ignored.
+async fn is_prefix(client: &Client, key: &str) -> bool {
+    let path = format!("history/keys/{}?limit=1", key_path(key));
+    client.get::<KeyHistory>(&path).await.is_ok_and(|history| history.versions.is_empty())
+        && (key.ends_with('/') || latest_change(client, key).await.is_ok_and(|list| !list.changes.is_empty()))
 }
 
 pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
     let done = match &args.name {
-        Some(key) => {
-            let mut request = KeyRollback::default();
-            (request.version, request.dry_run) = (args.to.clone(), args.dry_run);
-            let path = format!("rollback/keys/{}", key_path(key.as_str()));
-            let done = client.send(Method::POST, &path, Some(&request)).await.map_err(failed)?;
-            print_plan(&done, &args)?;
-            done
-        }
+        Some(key) => rollback_key(&client, key.as_str(), &args).await?,
         None => rollback_prefix(&client, &args).await?,
     };
     let keys = count(done.changes.len() as u64, "key");
+    let skipped = match done.skipped.len() as u64 {
+        0 => String::new(),
+        skipped => format!("; cannot restore {}", count(skipped, "key")),
+    };
     match (args.target.json, done.changes.is_empty(), done.applied) {
         (true, ..) => print_json(&done),
-        (false, true, _) => print("nothing to roll back\n"),
-        (false, false, true) => print(&format!("rolled back {keys}\n")),
-        (false, false, false) => print(&format!("would roll back {keys}\n")),
+        (false, true, _) => print(&format!("nothing to roll back{skipped}\n")),
+        (false, false, true) => print(&format!("rolled back {keys}{skipped}\n")),
+        (false, false, false) => print(&format!("would roll back {keys}{skipped}\n")),
     }
+}
+
+async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
+    if args.to.as_deref().is_some_and(|to| to.parse::<Time>().is_ok()) {
+        return Err(Exit::usage(format!(
+            "--to: a time needs --prefix; for one key, pass a VERSION from `rumormill history {key}`"
+        )));
+    }
+    let mut request = KeyRollback::default();
+    (request.version, request.dry_run) = (args.to.clone(), args.dry_run);
+    let path = format!("rollback/keys/{}", key_path(key));
+    let done = match client.send(Method::POST, &path, Some(&request)).await {
+        Ok(done) => done,
+        Err(error) if has_type(&error, "no-such-version") && is_prefix(client, key).await => {
+            return Err(Exit::missing(format!(
+                "this node has no versions of '{key}'; to roll back the keys that start with it, use --prefix {key} \
+                 --to TIME"
+            )));
+        }
+        Err(error) => return Err(failed(error)),
+    };
+    print_plan(&done, args)?;
+    Ok(done)
 }
 
 /// Shows the changes, and then makes exactly those.
@@ -86,22 +137,53 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     let mut request = PrefixRollback::default();
     request.prefix = args.prefix.clone().unwrap_or_default();
     (request.to_us, request.dry_run) = (resolve(client, to).await?, true);
-    let planned: RollbackView =
-        client.send(Method::POST, "rollback", Some(&request)).await.map_err(failed)?;
+    if let Time::At(at_us) = to {
+        let now_us = resolve(client, Time::Ago(0)).await?;
+        if at_us > now_us {
+            let now = timestamp(now_us);
+            return Err(Exit::usage(format!(
+                "--to: the time is in the future; the node's clock shows {now}"
+            )));
+        }
+    }
+    let planned = send_prefix_rollback(client, &request).await?;
     print_plan(&planned, args)?;
     if args.dry_run || planned.changes.is_empty() {
         return Ok(planned);
     }
     if !args.yes {
+        let skipped = match planned.skipped.len() as u64 {
+            0 => String::new(),
+            skipped => format!(" and skip {} that cannot be restored", count(skipped, "key")),
+        };
         confirm(&format!(
-            "roll back {} to {}",
+            "roll back {} to {}{skipped}",
             count(planned.changes.len() as u64, "key"),
             timestamp(request.to_us)
         ))?;
     }
     // Without a confirmation there is no plan to hold to, and a key that changes constantly must not block it.
     (request.dry_run, request.plan) = (false, (!args.yes).then_some(planned.plan));
-    client.send(Method::POST, "rollback", Some(&request)).await.map_err(failed)
+    send_prefix_rollback(client, &request).await
+}
+
+async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyhow::Result<RollbackView> {
+    match client.send(Method::POST, "rollback", Some(request)).await {
+        Err(error) if has_type(&error, "history-too-short") => {
+            let prefix = &request.prefix;
+            let since = timestamp(latest_change(client, prefix).await.map_err(failed)?.since_us);
+            Err(anyhow!(
+                "this node's history is incomplete at that time, usually because of the node's first start, a crash \
+                 or eviction; the earliest usable time is --to {since}; to go further back, try another node, or \
+                 find the keys with `rumormill history --prefix {prefix}` and run `rumormill rollback KEY` for each"
+            ))
+        }
+        result => result.map_err(failed),
+    }
+}
+
+fn has_type(error: &ClientError, name: &str) -> bool {
+    matches!(error, ClientError::Refused(problem) if problem.kind.strip_prefix("/problems/") == Some(name))
 }
 
 /// Converts a time to microseconds since the Unix epoch.
@@ -116,9 +198,7 @@ async fn resolve(client: &Client, time: Time) -> anyhow::Result<u64> {
 
 fn failed(error: ClientError) -> anyhow::Error {
     match &error {
-        ClientError::Refused(problem)
-            if problem.status == 404 && problem.kind != "/problems/no-such-version" =>
-        {
+        ClientError::Refused(problem) if problem.status == 404 && !has_type(&error, "no-such-version") => {
             anyhow!("this node has no history, because it runs a release before 0.2.0; use another node")
         }
         _ => explain(error),

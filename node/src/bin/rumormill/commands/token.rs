@@ -14,6 +14,12 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     if let Some(name) = &args.name {
         claims = claims.named(name).map_err(|why| Exit::usage(format!("--name: {why}")))?;
     }
+    for prefix in args.prefix.iter().filter(|prefix| prefix.contains(['*', ','])) {
+        eprintln!(
+            "warning: '*' and ',' are ordinary characters in the prefix '{prefix}'; a prefix needs no wildcard, and \
+             --prefix can be repeated"
+        );
+    }
     if !args.prefix.is_empty() {
         claims = claims.scoped(args.prefix).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
     }
