@@ -1,7 +1,7 @@
 //! A client for a node's HTTP API, used by the CLI and by tests.
 //!
-//! Each request uses its own connection. With a cluster key, the client uses TLS and sends the request only
-//! after the node has proved that it has the key too. The client classifies failures and leaves the
+//! By default, each request uses its own connection. With a cluster key, the client uses TLS and sends the request
+//! only after the node has proved that it has the key too. The client classifies failures and leaves the
 //! interpretation of responses to the caller.
 
 use crate::net::address::is_loopback;
@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use std::fmt::Write as _;
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -127,6 +127,16 @@ pub struct Client {
     proofs: Option<Arc<Proofs>>,
     /// The role to request when authenticating with a key.
     role: Role,
+    /// The connections that are available for reuse. `None` if each request uses its own connection.
+    idle: Option<Arc<Mutex<Vec<Connection>>>>,
+}
+
+/// An open connection to a node.
+#[derive(Debug)]
+struct Connection {
+    sender: http1::SendRequest<Full<Bytes>>,
+    /// The proof of the cluster key, which is valid only on this connection.
+    offer: Option<HeaderValue>,
 }
 
 /// The header that names the node that a request is intended for. Any other node at that address rejects the
@@ -163,6 +173,7 @@ impl Client {
             node: None,
             proofs: None,
             role: Role::Admin,
+            idle: None,
         })
     }
 
@@ -183,7 +194,7 @@ impl Client {
     /// See [`Client::new`], and [`Client::with_token`] if this client has a token.
     pub fn at_member(&self, address: &str) -> Result<Self, ClientError> {
         let Self { url, host, port, .. } = Self::of_member(address)?;
-        let other = Self { url, host, port, ..self.clone() };
+        let other = Self { url, host, port, idle: None, ..self.clone() };
         if other.authorization.is_some() { other.unexposed() } else { Ok(other) }
     }
 
@@ -207,8 +218,17 @@ impl Client {
 
     /// Sets the keys, and limits requests to the permissions of `role`.
     pub(crate) fn with_proofs(mut self, proofs: Option<Arc<Proofs>>, role: Role) -> Self {
-        (self.proofs, self.role) = (proofs, role);
+        (self.proofs, self.role, self.idle) = (proofs, role, None);
         self
+    }
+
+    /// Returns a client that keeps its connections open for further requests, until it and its clones are dropped.
+    ///
+    /// Use it for a burst of requests. A request is not retried if the node closes an idle connection at the same time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reusing_connections(self) -> Self {
+        Self { idle: Some(Arc::default()), ..self }
     }
 
     /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). The token is
@@ -266,8 +286,9 @@ impl Client {
         body: Option<&impl Serialize>,
     ) -> Result<T, ClientError> {
         let body = body.map(|body| serde_json::to_vec(body).expect("request bodies always encode"));
-        let response = self.answer(method, &format!("/api/v1/{path}"), headers, body).await?;
+        let (response, connection) = self.answer(method, &format!("/api/v1/{path}"), headers, body).await?;
         let bytes = self.whole(response).await?;
+        self.release(connection);
         serde_json::from_slice(&bytes).map_err(|error| self.unexpected(format!("invalid response: {error}")))
     }
 
@@ -334,7 +355,8 @@ impl Client {
     #[doc(alias = "subscribe")]
     pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
-        let response = self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
+        let (response, _) =
+            self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
         let (client, path, place) = (self.clone(), path.to_owned(), after.map(str::to_owned));
         Ok(WatchStream {
             client,
@@ -353,12 +375,11 @@ impl Client {
         path: &str,
         headers: &[(HeaderName, &str)],
         body: Option<Vec<u8>>,
-    ) -> Result<Response<Incoming>, ClientError> {
-        let mut request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header(header::HOST, self.authority())
-            .header(header::CONNECTION, "close");
+    ) -> Result<(Response<Incoming>, Connection), ClientError> {
+        let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.authority());
+        if self.idle.is_none() {
+            request = request.header(header::CONNECTION, "close");
+        }
         if let Some(authorization) = &self.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
@@ -374,23 +395,58 @@ impl Client {
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
             .map_err(|_| self.unexpected("invalid request path".to_owned()))?;
-        let response = self.in_time(self.exchange(request)).await?;
+        let (response, connection) = self.in_time(self.exchange(request)).await?;
         if response.status().is_success() {
-            return Ok(response);
+            return Ok((response, connection));
         }
-        Err(self.failure(response).await)
+        let error = self.failure(response).await;
+        if matches!(error, ClientError::Refused(_)) {
+            self.release(connection);
+        }
+        Err(error)
     }
 
     fn authority(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Incoming>, ClientError> {
+    async fn exchange(
+        &self,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<(Response<Incoming>, Connection), ClientError> {
+        let mut connection = self.acquire().await?;
+        if let Some(offer) = &connection.offer {
+            request.headers_mut().insert(KEY, offer.clone());
+            request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
+        }
+        let response = connection.sender.send_request(request).await.map_err(|error| self.broken(&error))?;
+        Ok((response, connection))
+    }
+
+    /// Returns an idle connection that is still open, or else a new one.
+    async fn acquire(&self) -> Result<Connection, ClientError> {
+        let take = || self.idle.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        while let Some(mut connection) = take() {
+            if connection.sender.ready().await.is_ok() {
+                return Ok(connection);
+            }
+        }
+        self.connect().await
+    }
+
+    /// Makes a connection available for reuse. Its response must have been read completely.
+    fn release(&self, connection: Connection) {
+        if let Some(idle) = &self.idle {
+            idle.lock().unwrap_or_else(PoisonError::into_inner).push(connection);
+        }
+    }
+
+    async fn connect(&self) -> Result<Connection, ClientError> {
         let host = self.host.trim_matches(['[', ']']);
         let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
         // The key proof and the request are small, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
-        let broken = |error: hyper::Error| self.unexpected(format!("HTTP protocol error ({error})"));
+        let broken = |error: hyper::Error| self.broken(&error);
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with the \
                  cluster's key file, bypass the proxy or make it forward TCP, or connect with --insecure";
@@ -399,8 +455,9 @@ impl Client {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
         // Connection errors are reported through the response.
         tokio::spawn(async move { connection.await.ok() });
-        if let Some(offer) = introduction.offer() {
-            let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, &offer);
+        let offer = introduction.offer();
+        if let Some(offer) = &offer {
+            let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, offer);
             let first = first.body(Full::default()).expect("a host's name is allowed in a header");
             let answer = sender.send_request(first).await.map_err(broken)?;
             let no_key = |NoKey| {
@@ -413,10 +470,8 @@ impl Client {
             let said = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
             said.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
             sender.ready().await.map_err(broken)?;
-            request.headers_mut().insert(KEY, offer);
-            request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
         }
-        sender.send_request(request).await.map_err(broken)
+        Ok(Connection { sender, offer })
     }
 
     async fn failure(&self, response: Response<Incoming>) -> ClientError {
@@ -459,6 +514,10 @@ impl Client {
             _ => error.to_string(),
         };
         ClientError::Unreachable { url: self.url.clone(), why }
+    }
+
+    fn broken(&self, error: &hyper::Error) -> ClientError {
+        self.unexpected(format!("HTTP protocol error ({error})"))
     }
 
     fn untrusted(&self, why: &'static str) -> ClientError {

@@ -146,6 +146,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     let progress = Progress::start("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
     let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
+    let client = client.reusing_connections();
     let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
     let restore_all = |lines: Vec<Line>| {
         let done = stream::iter(lines).map(|line| async move { (restorer.restore(&line).await, line.key) });

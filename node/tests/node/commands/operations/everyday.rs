@@ -2,6 +2,9 @@ use crate::commands::fixture::Fixture;
 use crate::commands::{fails, signal};
 use rustix::process::Signal;
 use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use tokio::net::{TcpListener, TcpStream};
 
 /// Returns a backup with `count` keys under `app/`.
 fn backup(count: usize) -> String {
@@ -33,6 +36,33 @@ fn prefix_delete_removes_all_kinds_and_nothing_else() {
     assert_eq!(fixture.run("rumormill del --prefix app/"), "0 keys deleted\n");
     assert_eq!(fixture.node.request(&["del", "--prefix", "r", "-y"])["deleted"], 1);
     assert_eq!([key_count(&fixture, "app"), key_count(&fixture, "rumormill:")], [2, 1]);
+}
+
+#[test]
+fn restore_and_prefix_delete_reuse_connections() {
+    let fixture = Fixture::new("reused-connections", "");
+    fixture.write("backup", &backup(200));
+    // Wait for the first sync, so that the commands do not poll the status.
+    fixture.run("rumormill backup");
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let proxy = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a free port");
+    let (url, node) = (proxy.local_addr().expect("an address"), fixture.node.listen().to_owned());
+    let connections = Arc::new(AtomicUsize::new(0));
+    let accepted = connections.clone();
+    runtime.spawn(async move {
+        while let Ok((mut client, _)) = proxy.accept().await {
+            accepted.fetch_add(1, Ordering::Relaxed);
+            let mut node = TcpStream::connect(&node).await.expect("the node is running");
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut node).await });
+        }
+    });
+    for (command, keys) in [("restore backup", 200), ("del --prefix app/ --yes", 0)] {
+        fixture.run(&format!("rumormill {command} --url {url}"));
+        assert_eq!(key_count(&fixture, "app/"), keys);
+        // The commands make 32 requests concurrently, after a few for the status and the listing.
+        let count = connections.swap(0, Ordering::Relaxed);
+        assert!((1..=40).contains(&count), "{command} opened {count} connections");
+    }
 }
 
 #[test]

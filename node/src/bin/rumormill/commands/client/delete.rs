@@ -40,6 +40,7 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
         }
         confirm(&format!("delete {} with the prefix '{prefix}'", count(keys.len())))?;
     }
+    let client = client.reusing_connections();
     let progress = Progress::start("deleting", Some(keys.len()));
     let mut results = stream::iter(&keys).map(|key| delete(&client, key)).buffer_unordered(CONCURRENCY);
     let mut deleted = 0;
