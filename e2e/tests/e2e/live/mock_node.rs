@@ -134,7 +134,9 @@ async fn send_updates(
     behaviour: Behaviour,
     updates_sent: Arc<AtomicU64>,
 ) -> Result<(), tokio_tungstenite::tungstenite::Error> {
-    let mut at_us = FIRST_SECOND * 1_000_000;
+    // All connections share one clock, so that it does not restart when the page reconnects.
+    let clock_us = || FIRST_SECOND * 1_000_000 + updates_sent.load(Ordering::Relaxed) * behaviour.step_us;
+    let at_us = clock_us();
     let (status, members) =
         (Box::new(figures(&behaviour, 0)), vec![member("fake", true), member("other", false)]);
     let badge = (!behaviour.is_read_only).then(|| "tab.proof".to_owned());
@@ -152,7 +154,7 @@ async fn send_updates(
         tokio::select! {
             _ = beats.tick() => {
                 count += 1;
-                at_us += behaviour.step_us;
+                let at_us = clock_us() + behaviour.step_us;
                 let status = Box::new(figures(&behaviour, count));
                 // A change between the two clicks of a delete would disable the confirmation.
                 let entries = if count % 5 == 0 && behaviour.refuses.is_none() { vec![entry(count)] } else { Vec::new() };

@@ -43,7 +43,16 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     view(&browser, "table").await;
     let dead = format!("{} .state-cell", in_replay("row-3"));
     step(&browser, "to-start").await;
-    browser.text(&in_replay("status-chip"), |text| text == "No writes recorded yet").await;
+    // The recording starts with the first node, so the others may not be running yet.
+    browser.text(&in_replay("status-chip"), |text| text.starts_with("No writes recorded yet")).await;
+    until("the nodes to start", EXPIRY_LIMIT, async || {
+        let has_started = browser.text(&in_replay("status-chip"), |_| true).await == "No writes recorded yet";
+        if !has_started {
+            step(&browser, "step-event").await;
+        }
+        has_started.then_some(())
+    })
+    .await;
     browser.text(&dead, |text| text == "alive").await;
     step(&browser, "to-end").await;
     browser.text(&dead, |text| text == "down").await;
