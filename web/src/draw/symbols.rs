@@ -74,7 +74,7 @@ pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
     sign(&messages([Message { from, to, part: 1.0, is_payload, is_lost }].into_iter(), 7.0, true))
 }
 
-/// Renders drawing layers as a square SVG image whose sides are [`SIDE`] pixels long.
+/// Renders drawing layers as a square SVG image whose sides are `SIDE` pixels long.
 pub fn sign(layers: &[Layer]) -> Html {
     let seen = layers
         .iter()

@@ -59,7 +59,10 @@ fn sample_scenario_adds_keys_and_services_to_a_cluster_of_any_size() {
     read_to(&mut out, "Added sample keys");
     let url = format!("http://{listen}");
     assert_eq!(value(&["get", "shop/db/pool_size", "--json", "--url", &url])["value"], 20);
-    assert_eq!(value(&["services", "--json", "--url", &url])["services"].as_array().map(Vec::len), Some(3));
+    assert_eq!(
+        value(&["service", "list", "--json", "--url", &url])["services"].as_array().map(Vec::len),
+        Some(3)
+    );
 }
 
 #[test]
