@@ -34,7 +34,7 @@ pub struct TimeBar {
     pub prefix: &'static str,
     /// The name of the playback state, which is exposed in the DOM for tests.
     pub state: &'static str,
-    /// The timeline: a small chart with a [`slider`] and event markers.
+    /// The time [`slider`], and any other content that spans the full width of the playback
     /// bar.
     pub scale: Html,
     /// The label, icon and style of the play or pause button.
