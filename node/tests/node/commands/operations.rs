@@ -520,10 +520,16 @@ fn commands_succeed_on_broken_pipe() {
     }
 }
 
-/// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system.
+/// See redis/redis #3928. Memory freed by deleting keys must be returned to the operating system, except
+/// for the deleted values that the history keeps.
 #[tokio::test]
 async fn deleting_keys_releases_memory() {
-    let node = Process::start("forgetful", "127.0.0.1:0", &[]);
+    check_released_memory(&["--history-bytes-max", "0"], 0).await;
+    check_released_memory(&[], 16 * 1_024).await;
+}
+
+async fn check_released_memory(arguments: &[&str], history_kb: u64) {
+    let node = Process::start("forgetful", "127.0.0.1:0", arguments);
     let client = &client(&node.url);
     let held = || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id()))
@@ -543,7 +549,7 @@ async fn deleting_keys_releases_memory() {
     let full = held();
     each(Method::DELETE, None).await;
     let empty = held();
-    assert!(full > 32_000 && empty < full / 2, "{full} kB, then {empty} kB");
+    assert!(full > 32_000 && empty < full / 2 + history_kb, "{full} kB, then {empty} kB");
 }
 
 /// A node that listens on `localhost` must be reachable at 127.0.0.1, even if the name resolves to `::1`
