@@ -19,8 +19,7 @@ const NAME_BYTES_MAX: usize = 64;
 /// Maximum size of the notes on one message, in bytes. It is half of the frame size limit.
 const NOTES_BYTES_MAX: usize = 4 << 20;
 
-/// Maximum number of token names that are kept for rumors that have not been applied. The store buffers as many
-/// rumors.
+/// Maximum number of token names that are kept for pending rumors. It matches the size of the store's rumor buffer.
 const UNAPPLIED_MAX: usize = 1_024;
 
 /// The wire format. It is an extensible record, so new fields go at the end.

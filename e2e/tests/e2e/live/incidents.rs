@@ -71,7 +71,7 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     browser.open(&cluster.url(0)).await;
     with_axe(&browser).await;
 
-    // The first screen shows what is broken, since when, why, and which services are affected.
+    // The first screen shows each failure with its start time, its cause and the affected services.
     browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 down")).await;
     wait_for_text(&browser, "live-figure-nodes", &["4 of 5"]).await;
     wait_for_text(&browser, "live-figure-instances", &["44 of 60"]).await;

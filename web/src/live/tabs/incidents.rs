@@ -54,7 +54,7 @@ pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
     }
 }
 
-/// Renders an open incident as a list item: what is broken, since when, why, and which services it affects.
+/// Renders an open incident as a list item, with its start time, its cause and the affected services.
 pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
     let ((severity, event), view) = (incident.event(), &incident.view);
     let has_services =
