@@ -316,7 +316,11 @@ impl Store {
         let visible = |entry: &[Write]| read::visible_value(kind, entry, &self.context);
         let (removed, before, after) = self.entries.replace(place, gone, more, visible);
         removed.iter().for_each(|write| self.forget_write(place, write));
+        let len = self.len;
         self.count(place, before, after);
+        if self.len < len && cause.0 == ChangeCause::Delete {
+            self.report_delete(place, &removed);
+        }
         if let Some(recorded) = recorded {
             self.report_change(place, recorded, &removed, [before.id(), after.id()]);
         }

@@ -24,6 +24,9 @@ pub trait Recorder: Debug + Send + Sync + RefUnwindSafe {
     /// Called after writes have been added to or removed from a register.
     fn on_change(&self, change: &RegisterChange<'_>);
 
+    /// Called after a counter, a set, a multi-value register or a register with a TTL has been deleted.
+    fn on_unrecorded_delete(&self, key: &str, kind: Kind, now_us: u64);
+
     /// Returns the notes to send with a delta.
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8>;
 
@@ -233,6 +236,16 @@ impl Store {
             removed,
             context,
         });
+    }
+
+    /// Reports that the key of `place` has lost its value through the removal of the writes in `removed`.
+    pub(super) fn report_delete(&self, place: &Place, removed: &[Write]) {
+        let has_ttl = |write: &Write| !write.content.is_delete() && write.ends != NEVER;
+        if let Some(recorder) = &self.recording.recorder
+            && (place.kind() != Kind::Register || removed.iter().any(has_ttl))
+        {
+            recorder.on_unrecorded_delete(place.key(), place.kind(), self.unix(self.now).as_micros());
+        }
     }
 
     pub(super) fn report_listing(&self, range: KeyRange<'_>) {

@@ -23,6 +23,7 @@
 //! ```
 
 mod version;
+mod unrecorded;
 mod table;
 mod notes;
 mod purge;

@@ -11,7 +11,7 @@ use rumormill_core::hash::{chain, part};
 use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, Reading, Value};
 use std::collections::BTreeSet;
 
-/// Maximum number of stored keys, and of deleted keys, that one call to the driver examines.
+/// Maximum number of keys from each of the store and the history's indexes that one call to the driver examines.
 const SLICE: usize = 1_000;
 
 /// One write of a rollback.
@@ -78,8 +78,11 @@ impl Plan {
         };
         let stored = slice(&mut store.iter_from(start).map(|entry| entry.key));
         let deleted = slice(&mut state.table.deleted_from(start).cloned());
-        let last = [&stored, &deleted].into_iter().filter_map(|keys| keys.get(SLICE - 1)).min().cloned();
-        let keys: BTreeSet<Key> = stored.into_iter().chain(deleted).collect();
+        let unrecorded =
+            slice(&mut state.table.unrecorded.iter_from(start).filter_map(|(key, ..)| Key::new(key).ok()));
+        let slices = [stored, deleted, unrecorded];
+        let last = slices.iter().filter_map(|keys| keys.get(SLICE - 1)).min().cloned();
+        let keys: BTreeSet<Key> = slices.into_iter().flatten().collect();
         for key in keys.iter().take_while(|key| last.as_ref().is_none_or(|last| *key <= last)) {
             if !key.as_str().starts_with(RESERVED_PREFIX) {
                 self.add(state, store, key, to_us)?;
@@ -91,23 +94,22 @@ impl Plan {
     fn add(&mut self, state: &State, store: &Store, key: &Key, to_us: u64) -> Result<(), HistoryError> {
         let mut has_ttl = false;
         for reading in store.get(key) {
-            let reason = match reading {
-                Reading::Register { expires, .. } => {
-                    has_ttl = expires.is_some();
-                    continue;
-                }
-                Reading::Counter { .. } => "counter",
-                Reading::MultiValue { .. } => "multi-value",
-                Reading::Set { .. } => "set",
+            let Reading::Register { expires, .. } = reading else {
+                self.skipped.push((key.clone(), unrecorded_reason(reading.kind())));
+                return Ok(());
             };
-            self.skipped.push((key.clone(), reason));
+            has_ttl = expires.is_some();
+        }
+        let unrecorded = state.table.unrecorded.kind_after(key.as_str(), to_us);
+        let timeline = Timeline::new(&state.table, store, key, |_| true);
+        let past = timeline.at(to_us);
+        let had_value = matches!(past, Past::Version(version) if version.content == Content::Value);
+        if let Some(kind) = unrecorded.filter(|_| !had_value) {
+            self.skipped.push((key.clone(), unrecorded_reason(kind)));
             return Ok(());
         }
-        let timeline = Timeline::new(&state.table, store, key, |_| true);
-        match timeline.at(to_us) {
-            Past::Version(version) if version.content == Content::Value => {
-                self.restore(store, key, Some(version))
-            }
+        match past {
+            Past::Version(version) if had_value => self.restore(store, key, Some(version)),
             Past::Unknown if state.marks.until_us(key.as_str()).is_some() => {
                 self.skipped.push((key.clone(), "purged"))
             }
@@ -169,6 +171,16 @@ impl Plan {
         view.changes = self.steps.iter().map(change).collect();
         view.skipped = self.skipped.iter().map(skipped).collect();
         view
+    }
+}
+
+/// Returns the [`SkippedKey::reason`] for a value that has no history.
+fn unrecorded_reason(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Register => "ttl",
+        Kind::Counter => "counter",
+        Kind::MultiValue => "multi-value",
+        Kind::Set => "set",
     }
 }
 

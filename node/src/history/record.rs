@@ -7,7 +7,7 @@ use super::table::Table;
 use super::version::{Author, Content, Previous, Version, Versions};
 use rumormill_core::Store;
 use rumormill_core::store::{
-    ChangeSource, KeyRange, RESERVED_PREFIX, Recorder, RegisterChange, RegisterWrite, SentDelta,
+    ChangeSource, KeyRange, Kind, RESERVED_PREFIX, Recorder, RegisterChange, RegisterWrite, SentDelta,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -81,6 +81,13 @@ impl History {
         self.lock().token = name;
     }
 
+    /// Returns the estimated memory use in bytes, and the time after which the history contains every delete, in
+    /// microseconds since the Unix epoch.
+    pub(crate) fn extent(&self) -> (usize, u64) {
+        let state = self.lock();
+        (state.table.bytes(), state.table.since_us)
+    }
+
     /// Reports that the node's first sync is complete.
     pub(crate) fn on_synced(&self) {
         self.is_copying.store(false, Ordering::Relaxed);
@@ -90,6 +97,16 @@ impl History {
 impl Recorder for History {
     fn on_change(&self, change: &RegisterChange<'_>) {
         self.lock().on_change(change, self.is_copying.load(Ordering::Relaxed));
+    }
+
+    fn on_unrecorded_delete(&self, key: &str, kind: Kind, now_us: u64) {
+        if key.starts_with(RESERVED_PREFIX) {
+            return;
+        }
+        let mut state = self.lock();
+        state.table.add_unrecorded(key, kind, now_us);
+        state.unsaved.iter_mut().for_each(|frame| frame.push(key, &Version::unrecorded_delete(kind, now_us)));
+        state.enforce_limits();
     }
 
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8> {
@@ -135,6 +152,9 @@ impl State {
         let mut frame = Frame::default();
         for (key, versions) in self.table.iter() {
             versions.list().iter().for_each(|version| frame.push(key.as_str(), version));
+        }
+        for (key, kind, at_us) in self.table.unrecorded.iter_from("") {
+            frame.push(key, &Version::unrecorded_delete(kind, at_us));
         }
         frame
     }
@@ -306,6 +326,11 @@ impl State {
                 versions.put(version);
             }
         });
+        self.enforce_limits();
+    }
+
+    /// Bounds the memory of the table and of the unsaved changes.
+    fn enforce_limits(&mut self) {
         self.unsaved.take_if(|frame| frame.len() > self.table.bytes_max / 4);
         self.table.enforce_limit();
     }

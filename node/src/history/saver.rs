@@ -6,7 +6,7 @@
 use super::file::{self, Checkpoint, HistoryFile};
 use super::record::History;
 use super::table::Table;
-use super::version::Author;
+use super::version::{Author, Content};
 use crate::runtime::clock;
 use rumormill_core::Store;
 use std::io;
@@ -61,6 +61,9 @@ pub(super) fn open(store: &mut Store, directory: Option<&Path>, settings: Settin
     let mut table = Table::new(usize::try_from(settings.bytes_max).unwrap_or(usize::MAX), 0);
     let saved = directory.and_then(|directory| {
         let read = file::read(directory, |key, mut version| {
+            if let Content::UnrecordedDelete(kind) = version.content {
+                return table.add_unrecorded(key.as_str(), kind, version.at_us);
+            }
             version.author = table.intern(Author::clone(&version.author));
             table.update(key.as_str(), |versions| versions.put(version));
         });

@@ -4,8 +4,9 @@
 //! shortens the longest lists to a common size, which protects quiet keys from busy ones. Only if that is not
 //! enough does it remove whole lists, starting with the key that changed least recently.
 
+use super::unrecorded::UnrecordedDeletes;
 use super::version::{Author, Version, Versions};
-use rumormill_core::store::Key;
+use rumormill_core::store::{Key, Kind};
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{Hash, Hasher};
@@ -40,6 +41,8 @@ pub(super) struct Table {
     lists: HashMap<Name, Versions>,
     /// The keys whose list [is deleted](Versions::is_deleted).
     deleted: BTreeSet<Name>,
+    /// The deletes of values that have no history. They may use a sixteenth of `bytes_max`.
+    pub(super) unrecorded: UnrecordedDeletes,
     authors: HashSet<Arc<Author>>,
     last_author: Arc<Author>,
     bytes: usize,
@@ -56,6 +59,7 @@ impl Table {
         Self {
             lists: HashMap::new(),
             deleted: BTreeSet::new(),
+            unrecorded: UnrecordedDeletes::default(),
             authors: HashSet::new(),
             last_author: Arc::default(),
             bytes: 0,
@@ -67,7 +71,7 @@ impl Table {
 
     /// Returns the estimated memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.bytes + self.authors.len() * AUTHOR_BYTES
+        self.bytes + self.unrecorded.bytes() + self.authors.len() * AUTHOR_BYTES
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Versions> {
@@ -82,6 +86,11 @@ impl Table {
     /// Returns the deleted keys in order, from `start` onwards.
     pub(super) fn deleted_from(&self, start: &str) -> impl Iterator<Item = &Key> {
         self.deleted.range::<str, _>((Bound::Included(start), Bound::Unbounded)).map(|name| &name.0)
+    }
+
+    /// Records the delete of a value that has no history.
+    pub(super) fn add_unrecorded(&mut self, key: &str, kind: Kind, at_us: u64) {
+        self.unrecorded.insert(key, kind, at_us, self.bytes_max / 16);
     }
 
     /// Records that deletes up to `at_us` may be missing.
@@ -151,6 +160,7 @@ impl Table {
     /// Removes the versions that ended before `cutoff_us`. Returns `true` if there were any.
     pub(super) fn expire(&mut self, cutoff_us: u64) -> bool {
         self.mark_incomplete(cutoff_us);
+        self.unrecorded.remove_until(cutoff_us);
         let mut removed = 0;
         self.update_all(|_, versions| {
             removed += versions.remove(false, |version| !version.is_live() && version.ended_us < cutoff_us);

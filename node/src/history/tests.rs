@@ -307,6 +307,60 @@ fn key_that_had_a_ttl_and_was_created_again_is_not_deleted() {
 }
 
 #[test]
+fn deleted_keys_without_a_history_are_listed_and_their_successors_are_kept() {
+    let directory = directory("unrecorded");
+    let (mut a, mut b) = (Replica::open(store("a"), Some(&directory), DEFAULT), Replica::new("b"));
+    let mut writer = Writer::new(directory.clone());
+    for name in ["counter", "recreated", "earlier"] {
+        a.store.increment(&key(name), 1, None, now()).expect("a counter");
+    }
+    for element in ["x", "y"] {
+        a.store.add(&key("set"), &text(element), None, now()).expect("a set");
+    }
+    a.store.put(&key("multi"), text("x"), None, now()).expect("a multi-value register");
+    a.lease("lease", 600);
+    a.set("register", "old");
+    a.delete("earlier");
+    repair(&mut a.store, &mut b.store);
+    writer.save(&a.history, true).expect("save");
+    let before = now();
+    a.delete("register");
+    a.store.increment(&key("register"), 1, None, now()).expect("a counter");
+    for name in ["counter", "recreated", "set", "multi", "lease", "register"] {
+        a.delete(name);
+    }
+    a.set("recreated", "new");
+    a.set("earlier", "new");
+    repair(&mut a.store, &mut b.store);
+    let changes = ["earlier deleted", "register=old"];
+    let skipped = ["counter: counter", "lease: ttl", "multi: multi-value", "recreated: counter", "set: set"];
+    let expected = [&changes[..], &skipped].concat();
+    assert_eq!(a.plan(before).expect("no gap"), expected);
+    assert_eq!(b.plan(before).expect("no gap"), expected, "after repair");
+    // The first writer appends to the file, and a new one rewrites it.
+    for mut writer in [writer, Writer::new(directory.clone())] {
+        writer.save(&a.history, true).expect("save");
+        assert_eq!(a.restarted(&directory).plan(before).expect("no gap"), expected, "after a restart");
+    }
+    fs::remove_dir_all(directory).expect("remove the directory");
+}
+
+#[test]
+fn deleted_leases_do_not_evict_the_history_of_registers() {
+    let mut a = Replica::open(store("a"), None, SMALL);
+    a.set("quiet", "old");
+    let before = now();
+    a.delete("quiet");
+    for name in (0..5_000).map(|number| format!("lease/{number}")) {
+        a.lease(&name, 600);
+        a.delete(&name);
+        assert!(a.history.lock().table.unrecorded.bytes() as u64 <= SMALL.bytes_max / 16);
+    }
+    let plan = a.plan(before).expect("no gap");
+    assert_eq!((&*plan[0], &*plan[plan.len() - 1]), ("quiet=old", "lease/4999: ttl"));
+}
+
+#[test]
 fn key_that_was_created_after_an_expired_delete_is_deleted() {
     let mut a = Replica::new("a");
     a.set("k", "1");

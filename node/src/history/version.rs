@@ -3,7 +3,7 @@
 use rumormill_api::exact::Json;
 use rumormill_api::history::{VersionState, VersionView};
 use rumormill_core::Writer;
-use rumormill_core::store::{RegisterWrite, Value};
+use rumormill_core::store::{Kind, RegisterWrite, Value};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -31,6 +31,9 @@ pub(super) enum Content {
     Delete,
     /// The start of a period in which the key had a TTL. The values in that period are not recorded.
     Ttl,
+    /// The delete of a value that has no history. Only the file contains such versions; see
+    /// [`Table::unrecorded`](super::table::Table::unrecorded).
+    UnrecordedDelete(Kind),
 }
 
 /// The version that a write replaced on the node that made it.
@@ -92,6 +95,11 @@ impl Version {
             is_lost: false,
             has_gap: true,
         }
+    }
+
+    /// Returns the form in which the file stores the delete of a value that has no history.
+    pub(super) fn unrecorded_delete(kind: Kind, at_us: u64) -> Self {
+        Self::bare(0, Arc::default(), at_us, Content::UnrecordedDelete(kind))
     }
 
     /// Returns `true` if this is a value that the store still contains.
