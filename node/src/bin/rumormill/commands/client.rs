@@ -3,7 +3,7 @@
 
 mod delete;
 
-use super::connect::{Method, client, explain, plain, print_json};
+use super::connect::{Method, client, explain, plain, preview, print_json};
 use super::{backup, keyring, owners, service};
 use crate::args::{ClientCommand, Target};
 use crate::automation::{exec, render, subscription};
@@ -12,7 +12,8 @@ use crate::support::input;
 use crate::support::output::{print, print_bytes, table, unread};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
-use rumormill_api::exact::{EntryView, Json, KeyList, SetBody, WatchEvent};
+use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
+use rumormill_api::http::KeyPage;
 use rumormill_api::{
     CapacityLevel, CapacityView, CounterBody, CounterView, DiskView, DnsView, EntryExtension, Extended,
     ExtendedStatus, JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind,
@@ -35,9 +36,6 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// Number of members that `report` queries concurrently, so that a few unreachable ones do not delay the
 /// others.
 const REPORT_CONCURRENCY: usize = 16;
-
-/// Maximum number of characters of a value that a table shows.
-const VALUE_CHARS_MAX: usize = 60;
 
 pub(crate) async fn run(ask: ClientCommand) -> anyhow::Result<()> {
     match ask {
@@ -257,16 +255,21 @@ async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
     if target.json {
         return print_response(&path, target).await;
     }
-    let list: KeyList = client(target)?.get(&path).await.map_err(explain)?;
-    let rows: Vec<_> = list
-        .keys
-        .iter()
-        .map(|entry| {
-            let author = entry.author.as_ref().map_or_else(String::new, ToString::to_string);
-            [entry.key.clone(), entry.kind.to_string(), shown(&entry.value), author]
-        })
-        .collect();
+    let list: KeyPage<Json> = client(target)?.get(&path).await.map_err(explain)?;
+    let row = |json| {
+        let (entry, is_binary) = decode_entry(json)?;
+        let author = entry.author.as_ref().map_or_else(String::new, ToString::to_string);
+        Ok([entry.key, entry.kind.to_string(), preview(&entry.value, is_binary), author])
+    };
+    let rows = list.keys.iter().map(row).collect::<anyhow::Result<Vec<_>>>()?;
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
+}
+
+/// Returns an entry, and whether its value is binary.
+fn decode_entry(json: &Json) -> anyhow::Result<(EntryView, bool)> {
+    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
+    let entry = serde_json::from_str(json.0.get()).context("the node sent an invalid entry")?;
+    Ok((entry, serde_json::from_str::<EntryExtension>(json.0.get())?.binary))
 }
 
 /// Prints a response verbatim, including the fields that the released response types lack.
@@ -279,11 +282,8 @@ async fn get(key: &str, no_newline: bool, raw: bool, target: &Target) -> anyhow:
     if target.json {
         return print_response(&path, target).await;
     }
-    let response: Json = client(target)?.get(&path).await.map_err(explain)?;
-    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
-    let entry: EntryView =
-        serde_json::from_str(response.0.get()).context("the node sent an invalid entry")?;
-    if serde_json::from_str::<EntryExtension>(response.0.get())?.binary {
+    let (entry, is_binary) = decode_entry(&client(target)?.get(&path).await.map_err(explain)?)?;
+    if is_binary {
         if raw {
             return print_bytes(&serde_json::from_str::<Vec<u8>>(entry.value.0.get())?);
         }
@@ -381,7 +381,7 @@ fn format_change(change: &WatchEvent) -> String {
     let key = &change.key;
     let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
     match &change.entry {
-        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", shown(&entry.value)),
+        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview(&entry.value, false)),
         None => format!("{time}  {key}{kind} is gone  {from}\n"),
     }
 }
@@ -463,16 +463,6 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
         return print_json(&revoked);
     }
     print(&format!("the token {} is revoked\n", revoked.token))
-}
-
-/// Returns the value's JSON text, truncated for a table.
-fn shown(value: &Json) -> String {
-    let text = value.0.get();
-    if text.chars().count() <= VALUE_CHARS_MAX {
-        return text.to_owned();
-    }
-    let cut: String = text.chars().take(VALUE_CHARS_MAX - 1).collect();
-    format!("{cut}…")
 }
 
 fn seconds(ms: u64) -> String {

@@ -16,6 +16,9 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tracing::warn;
 
+/// Maximum number of characters of a value that a table shows.
+const PREVIEW_CHARS_MAX: usize = 60;
+
 /// Number of keys per listing request: about half a megabyte of small entries.
 const PAGE: u32 = 5_000;
 
@@ -115,6 +118,26 @@ pub(crate) async fn list<E: DeserializeOwned>(
 
 pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", serde_json::to_string(value)?))
+}
+
+/// Returns the start of a value's JSON text, or the size of a binary value.
+pub(crate) fn preview(value: &Json, is_binary: bool) -> String {
+    let text = value.0.get();
+    if is_binary {
+        let len = serde_json::from_str::<Vec<u8>>(text).map_or(0, |bytes| bytes.len());
+        return format!("(binary, {})", count(len as u64, "byte"));
+    }
+    // JSON text can contain control characters above U+007E, which terminals interpret.
+    let chars = text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c });
+    match text.chars().nth(PREVIEW_CHARS_MAX) {
+        None => chars.collect(),
+        Some(_) => chars.take(PREVIEW_CHARS_MAX - 1).chain(['…']).collect(),
+    }
+}
+
+/// Formats a number with its noun, such as `1 key` or `2 keys`.
+pub(crate) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Formats a value for display: a string without quotes, and any other value as JSON.

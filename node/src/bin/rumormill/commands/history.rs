@@ -1,13 +1,12 @@
 //! `rumormill history` and `rumormill rollback`.
 
-use super::connect::{Method, client, explain, print_json};
+use super::connect::{Method, client, count, explain, preview, print_json};
 use crate::args::{HistoryArgs, RollbackArgs, Time};
 use crate::support::exit::Exit;
 use crate::support::output::{print, table};
-use crate::support::terminal::confirm;
+use crate::support::terminal::{Progress, confirm};
 use anyhow::{anyhow, ensure};
 use rumormill_api::StatusView;
-use rumormill_api::exact::Json;
 use rumormill_api::history::{
     ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackChange, RollbackView,
     VersionState, VersionView,
@@ -15,9 +14,6 @@ use rumormill_api::history::{
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::history::HistoryError;
 use time::OffsetDateTime;
-
-/// Maximum number of characters of a value in a table.
-const PREVIEW_MAX: usize = 60;
 
 pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
     let client = client(&args.target)?;
@@ -168,7 +164,10 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
 }
 
 async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyhow::Result<RollbackView> {
-    match client.send(Method::POST, "rollback", Some(request)).await {
+    let progress = Progress::waiting(if request.dry_run { "finding the changes" } else { "rolling back" });
+    let result = client.send(Method::POST, "rollback", Some(request)).await;
+    drop(progress);
+    match result {
         Err(error) if has_type(&error, "history-too-short") => {
             let prefix = &request.prefix;
             let since = timestamp(latest_change(client, prefix).await.map_err(failed)?.since_us);
@@ -254,27 +253,10 @@ fn print_plan(plan: &RollbackView, args: &RollbackArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Returns the start of a value's JSON text.
-fn preview(value: &Json, is_binary: bool) -> String {
-    let text = value.0.get();
-    if is_binary {
-        let len = serde_json::from_str::<Vec<u8>>(text).map_or(0, |bytes| bytes.len());
-        return format!("(binary, {})", count(len as u64, "byte"));
-    }
-    // JSON text can contain control characters above U+007E, which terminals interpret.
-    let start: String =
-        text.chars().take(PREVIEW_MAX).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
-    if text.chars().nth(PREVIEW_MAX).is_some() { start + "…" } else { start }
-}
-
 /// Formats a time in RFC 3339 with a fixed width, so that timestamps sort as text.
 fn timestamp(at_us: u64) -> String {
     let Ok(at) = OffsetDateTime::from_unix_timestamp_nanos(i128::from(at_us) * 1_000) else {
         return at_us.to_string();
     };
     format!("{}T{:02}:{:02}:{:02}.{:06}Z", at.date(), at.hour(), at.minute(), at.second(), at.microsecond())
-}
-
-fn count(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

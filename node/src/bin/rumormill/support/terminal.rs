@@ -4,7 +4,7 @@ use super::exit::Exit;
 use anyhow::{Context, ensure};
 use std::io::{IsTerminal, Write, stderr, stdin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// An operation that finishes within this time shows no progress.
@@ -29,9 +29,22 @@ struct Line {
 impl Progress {
     /// Starts to count the keys that `activity` has processed, out of `total` if that is known.
     pub(crate) fn start(activity: &'static str, total: Option<usize>) -> Self {
+        Self::spawn(move |done| match total {
+            Some(total) => format!("{activity}: {done} of {total} keys ({}%)", done * 100 / total.max(1)),
+            None => format!("{activity}: {done} keys"),
+        })
+    }
+
+    /// Starts to show the duration of an `activity` that is a single request.
+    pub(crate) fn waiting(activity: &'static str) -> Self {
+        let started = Instant::now();
+        Self::spawn(move |_| format!("{activity}: {} s", started.elapsed().as_secs()))
+    }
+
+    fn spawn(describe: impl Fn(usize) -> String + Send + 'static) -> Self {
         let progress = Self(Arc::default());
         if stderr().is_terminal() {
-            tokio::spawn(draw(progress.0.clone(), activity, total));
+            tokio::spawn(draw(progress.0.clone(), describe));
         }
         progress
     }
@@ -52,7 +65,7 @@ impl Drop for Progress {
     }
 }
 
-async fn draw(line: Arc<Mutex<Line>>, activity: &str, total: Option<usize>) {
+async fn draw(line: Arc<Mutex<Line>>, describe: impl Fn(usize) -> String) {
     sleep(PROGRESS_DELAY).await;
     loop {
         {
@@ -60,11 +73,7 @@ async fn draw(line: Arc<Mutex<Line>>, activity: &str, total: Option<usize>) {
             if line.is_finished {
                 return;
             }
-            let done = line.done;
-            let text = match total {
-                Some(total) => format!("{activity}: {done} of {total} keys ({}%)", done * 100 / total.max(1)),
-                None => format!("{activity}: {done} keys"),
-            };
+            let text = describe(line.done);
             line.width = text.len();
             overwrite(&text);
         }

@@ -117,14 +117,20 @@ fn slow_operations_show_progress_on_a_terminal() {
     }
     assert_eq!(fixture.read("copy"), backup(3));
 
-    let _running = fixture.spawn(
-        "(until [ -e confirmed ]; do sleep 0.05; done; echo y) | \
-         script -qfec 'rumormill del --prefix app/ && echo finished' /dev/null",
-    );
-    fixture.wait_for_text("out", "[y/N]");
-    signal(Signal::STOP, node);
-    fixture.write("confirmed", "");
-    resume_after("deleting: 0 of 3 keys (0%)");
+    let restored_at = fixture.run("rumormill history | tail -n 1 | cut -d ' ' -f 1");
+    let rollback = format!("rollback --prefix app/ --to {}", restored_at.trim());
+    for (command, progress) in
+        [("del --prefix app/", "deleting: 0 of 3 keys (0%)"), (&rollback, "rolling back: 1 s")]
+    {
+        let _running = fixture.spawn(&format!(
+            "(until rm confirmed 2>/dev/null; do sleep 0.05; done; echo y) | \
+             script -qfec 'rumormill {command} && echo finished' /dev/null"
+        ));
+        fixture.wait_for_text("out", "[y/N]");
+        signal(Signal::STOP, node);
+        fixture.write("confirmed", "");
+        resume_after(progress);
+    }
 
     let paused = format!("kill -STOP {node}; (sleep 2; kill -CONT {node}) & rumormill restore backup 2>&1");
     assert!(!fixture.run(&paused).contains("restoring"), "a pipe receives no progress");
@@ -141,6 +147,7 @@ fn binary_values_round_trip_exactly() {
         assert_eq!(fs::read(fixture.folder.join("copy")).expect("read the output"), value);
     }
     assert!(fixture.run("rumormill get blob 2>&1 >/dev/null").contains("--raw"));
+    assert!(fixture.run("rumormill keys").contains("(binary, 65536 bytes)"));
     fixture.fails("rumormill set blob - --bytes < /dev/zero", 2, "at most 65536 bytes");
     fixture.fails("rumormill set blob - < in", 2, "--bytes");
     assert_eq!(fixture.run("rumormill set t text >/dev/null; rumormill get t --raw"), "text");

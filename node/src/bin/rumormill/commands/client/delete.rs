@@ -1,7 +1,9 @@
 //! `rumormill del`. A prefix is deleted key by key, which needs no route of its own and works with all releases.
 
 use crate::args::Target;
-use crate::commands::connect::{CONCURRENCY, Method, client, explain, list, print_json, wait_for_sync};
+use crate::commands::connect::{
+    CONCURRENCY, Method, client, count, explain, list, print_json, wait_for_sync,
+};
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
 use anyhow::bail;
@@ -38,7 +40,7 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
         if keys.len() > SHOWN_MAX {
             eprintln!("  and {} more", keys.len() - SHOWN_MAX);
         }
-        confirm(&format!("delete {} with the prefix '{prefix}'", count(keys.len())))?;
+        confirm(&format!("delete {} with the prefix '{prefix}'", count(keys.len() as u64, "key")))?;
     }
     let client = client.reusing_connections();
     let progress = Progress::start("deleting", Some(keys.len()));
@@ -51,7 +53,7 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
             Err(error) => bail!(
                 "{}; stopped after deleting {deleted} of {}; run the command again to resume",
                 explain(error),
-                count(keys.len())
+                count(keys.len() as u64, "key")
             ),
         }
         progress.advance(1);
@@ -60,7 +62,7 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
     if target.json {
         return print_json(&json!({ "prefix": prefix, "deleted": deleted }));
     }
-    print(&format!("{} deleted\n", count(deleted)))
+    print(&format!("{} deleted\n", count(deleted as u64, "key")))
 }
 
 /// Returns the keys with the prefix, except the reserved ones.
@@ -81,8 +83,4 @@ async fn names(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec
     // Concurrent writes can give a key several entries.
     keys.dedup();
     Ok(keys)
-}
-
-fn count(keys: usize) -> String {
-    format!("{keys} {}", if keys == 1 { "key" } else { "keys" })
 }
