@@ -94,6 +94,27 @@ pub struct EntryExtension {
     pub binary: bool,
 }
 
+/// The fields of an incident that [`IncidentView`](crate::IncidentView) does not contain.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct IncidentExtension {
+    /// For an incident of a member, the names of up to 32 services that the member had when the incident began.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub affected: Vec<String>,
+}
+
+/// An incident with all its fields.
+pub type ExtendedIncident = Extended<crate::IncidentView, IncidentExtension>;
+
+/// The complete response of `GET incidents`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct ExtendedIncidentList {
+    /// The incidents, oldest first.
+    pub incidents: Vec<ExtendedIncident>,
+}
+
 /// A [`KeyList`](crate::KeyList) with entries of any type, such as one that includes the [`EntryExtension`].
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

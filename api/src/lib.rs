@@ -24,7 +24,8 @@ pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
 pub use extension::{
-    CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedStatus, ProblemExtension, StatusExtension,
+    CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedIncident, ExtendedIncidentList,
+    ExtendedStatus, IncidentExtension, ProblemExtension, StatusExtension,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use facts::ArrivalRequest;

@@ -22,8 +22,8 @@ use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::{
-    CodeBody, CodeView, ExtendedStatus, IncidentList, JoinBody, JoiningView, MemberList, MinuteList, Problem,
-    RevokeBody, StatusView, WatchEvent, exact,
+    CodeBody, CodeView, ExtendedIncidentList, ExtendedStatus, IncidentList, JoinBody, JoiningView,
+    MemberList, MinuteList, Problem, RevokeBody, StatusView, WatchEvent, exact,
 };
 use rumormill_core::NodeId;
 use serde::Deserialize;
@@ -126,7 +126,7 @@ fn member_name(text: &str) -> Result<NodeId, Failure> {
 #[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
     (status = 200, description = "The latest 256 incidents, oldest first", body = IncidentList),
 ))]
-async fn incidents(State(node): State<NodeHandle>) -> Result<Json<IncidentList>, Failure> {
+async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncidentList>, Failure> {
     Ok(Json(node.call(|driver| driver.listener.incidents.list()).await?))
 }
 

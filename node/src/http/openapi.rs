@@ -19,7 +19,8 @@ use crate::handle::NodeHandle;
 use axum::routing::get;
 use axum::{Json, Router};
 use rumormill_api::{
-    EntryExtension, EntryView, Problem, ProblemExtension, SetBody, StatusExtension, StatusView,
+    EntryExtension, EntryView, IncidentExtension, IncidentView, Problem, ProblemExtension, SetBody,
+    StatusExtension, StatusView,
 };
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
@@ -41,7 +42,7 @@ const BASE: &str = "/api/v1";
         (name = "cluster", description = "Node status, membership, services and run-time settings"),
         (name = "access", description = "Login codes and token revocation, for clusters with a key"),
     ),
-    components(schemas(EntryExtension, Problem, ProblemExtension, StatusExtension)),
+    components(schemas(EntryExtension, IncidentExtension, Problem, ProblemExtension, StatusExtension)),
 )]
 struct Document;
 
@@ -63,6 +64,7 @@ fn complete(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     extend::<ProblemExtension>(schemas, &[Problem::name()]);
     extend::<StatusExtension>(schemas, &[StatusView::name()]);
+    extend::<IncidentExtension>(schemas, &[IncidentView::name()]);
     extend::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
     document["components"]["schemas"][Configuration::name().as_ref()] = config::described();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });

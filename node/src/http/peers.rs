@@ -18,8 +18,9 @@ use crate::trust::Scope;
 use hyper::{Method, StatusCode};
 use rumormill_api::exact::Reply;
 use rumormill_api::{
-    ArrivalRequest, ArrivalView, Extended, ExtendedStatus, FactList, IncidentList, InstanceList, MemberList,
-    MemberView, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Role, SeenView, StatusView, exact,
+    ArrivalRequest, ArrivalView, Extended, ExtendedIncidentList, ExtendedStatus, FactList, InstanceList,
+    MemberList, MemberView, MinuteList, PastView, PeerQuery, QUERY_RECORDS_MAX, Role, SeenView, StatusView,
+    exact,
 };
 use rumormill_core::store::{Fact, Key};
 use rumormill_core::{Event, Generation, Kind, NodeId, TraceEvent, TraceRecord, Writer};
@@ -201,7 +202,9 @@ async fn elsewhere(
             Ok(json(&MembersReply { members, status: status.within(scope) }))
         }
         PeerQuery::Services => Ok(json(&in_time(at, client.get::<InstanceList>("services")).await?)),
-        PeerQuery::Incidents => Ok(json(&in_time(at, client.get::<IncidentList>("incidents")).await?)),
+        PeerQuery::Incidents => {
+            Ok(json(&in_time(at, client.get::<ExtendedIncidentList>("incidents")).await?))
+        }
         PeerQuery::Minutes => {
             Ok(json(&in_time(at, client.get::<MinuteList>("minutes")).await?.within(scope)))
         }

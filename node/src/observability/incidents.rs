@@ -4,9 +4,12 @@
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
 
-use rumormill_api::{IncidentList, IncidentView};
-use rumormill_core::{Duration, Event, Generation, Health, Instant, Members, NodeId, Status};
+use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
+use rumormill_core::{
+    Duration, Event, Generation, Health, Instant, Member, Members, NodeId, Service, Status,
+};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 /// Maximum number of incidents kept. Closed incidents are evicted first.
 const KEPT_MAX: usize = 256;
@@ -27,12 +30,26 @@ const MERGE_SUBJECT: &str = "cluster data";
 /// How long a merge incident stays open. A merge has no natural end, and must not need attention forever.
 const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
 
+/// A generation of a member, and its services.
+#[derive(Debug, Default)]
+struct Run {
+    generation: Generation,
+    services: Arc<[Service]>,
+}
+
+impl Run {
+    fn of(member: Option<&Member>) -> Self {
+        let run = |it: &Member| Self { generation: it.generation, services: it.metadata.services.clone() };
+        member.map(run).unwrap_or_default()
+    }
+}
+
 /// The incidents that this node has observed, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
-    kept: Vec<IncidentView>,
-    /// The generation of each healthy member.
-    runs: BTreeMap<NodeId, Generation>,
+    kept: Vec<ExtendedIncident>,
+    /// The latest generation of each healthy member.
+    runs: BTreeMap<NodeId, Run>,
     /// The services whose health is known. An incident of any other service may have begun before this node
     /// learned of it.
     services: BTreeSet<(NodeId, String)>,
@@ -51,16 +68,18 @@ impl Incidents {
                 self.last_inactive = (!status.is_active()).then(|| id.clone());
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
-                let run = members.member(id).map(|member| member.generation).unwrap_or_default();
+                let run = Run::of(members.member(id));
+                let generation = run.generation;
                 let before =
                     if is_trouble { self.runs.remove(id) } else { self.runs.insert(id.clone(), run) };
                 // A node can restart before any peer suspects it.
-                if let Some(before) = before.filter(|before| *before != run && !is_trouble) {
-                    self.begin((id, None), Status::Down.as_str(), before, now);
+                if let Some(before) = before.filter(|before| before.generation != generation && !is_trouble) {
+                    self.begin((id, None), Status::Down.as_str(), &before, now);
                 }
                 // A change from down, left or purged to left is an operator's `forget`, which closes the
                 // incident without opening another.
-                let latest = self.kept.iter().rfind(|it| it.node == *id && it.service.is_none());
+                let latest =
+                    self.kept.iter().map(|it| &it.base).rfind(|it| it.node == *id && it.service.is_none());
                 let was_purged = was.is_none()
                     && latest.is_some_and(|it| it.then.as_deref().is_none_or(|it| it == REMOVED));
                 let is_forgotten = status == Status::Left
@@ -78,6 +97,11 @@ impl Incidents {
             }
             // The services of an inactive member are covered by the member's own incident.
             Event::Service { node, name, health, reason } => {
+                let current = Run::of(members.member(node));
+                if let Some(run) = self.runs.get_mut(node).filter(|run| run.generation == current.generation)
+                {
+                    *run = current;
+                }
                 let state = health.map_or(WITHDRAWN, Health::as_str);
                 let is_trouble = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
@@ -104,7 +128,7 @@ impl Incidents {
             Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
             Event::Round { .. } => {
                 // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
-                for open in self.kept.iter_mut().filter(|it| it.until_us.is_none()) {
+                for open in self.kept.iter_mut().map(|it| &mut it.base).filter(|it| it.until_us.is_none()) {
                     let then = if open.service.as_deref() == Some(MERGE_SUBJECT) {
                         (now.since(Instant::from_micros(open.since_us)) >= MERGE_OPEN_FOR)
                             .then_some("expired")
@@ -120,21 +144,23 @@ impl Incidents {
 
     /// Opens an incident for a merge of two clusters that `via` detected when it connected to `peer`.
     pub(crate) fn on_merge(&mut self, via: &NodeId, peer: &NodeId, members: &Members, now: Instant) {
-        let generation = members.member(via).map(|member| member.generation).unwrap_or_default();
-        self.begin((via, Some(MERGE_SUBJECT)), "merged", generation, now);
+        self.begin((via, Some(MERGE_SUBJECT)), "merged", &Run::of(members.member(via)), now);
         let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
         self.explain((via, Some(MERGE_SUBJECT)), &reason);
     }
 
     /// Returns all incidents that are kept.
-    pub(crate) fn list(&self) -> IncidentList {
-        IncidentList { incidents: self.kept.clone() }
+    pub(crate) fn list(&self) -> ExtendedIncidentList {
+        let mut list = ExtendedIncidentList::default();
+        list.incidents.clone_from(&self.kept);
+        list
     }
 
     fn open(&mut self, (node, service): (&NodeId, Option<&str>)) -> Option<&mut IncidentView> {
         self.kept
             .iter_mut()
             .rev()
+            .map(|it| &mut it.base)
             .find(|it| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
     }
 
@@ -160,7 +186,7 @@ impl Incidents {
         now: Instant,
     ) {
         let (node, service) = subject;
-        let generation = members.member(node).map(|member| member.generation).unwrap_or_default();
+        let run = Run::of(members.member(node));
         if let Some(open) = self.open(subject) {
             // A suspicion that ends with the member being down is a single incident.
             if (open.state == state && is_trouble)
@@ -169,28 +195,26 @@ impl Incidents {
                 return state.clone_into(&mut open.state);
             }
             // A restarted node has no services until it publishes them again.
-            let is_restart = open.generation != generation && (service.is_none() || state == WITHDRAWN);
+            let is_restart = open.generation != run.generation && (service.is_none() || state == WITHDRAWN);
             let then = if is_restart { "restarted" } else { state };
             (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
         }
         if is_trouble {
-            self.begin(subject, state, generation, now);
+            self.begin(subject, state, &run, now);
         }
     }
 
-    fn begin(
-        &mut self,
-        (node, service): (&NodeId, Option<&str>),
-        state: &str,
-        generation: Generation,
-        now: Instant,
-    ) {
+    fn begin(&mut self, (node, service): (&NodeId, Option<&str>), state: &str, run: &Run, now: Instant) {
         if self.kept.len() == KEPT_MAX {
-            self.kept.remove(self.kept.iter().position(|it| it.until_us.is_some()).unwrap_or(0));
+            self.kept.remove(self.kept.iter().position(|it| it.base.until_us.is_some()).unwrap_or(0));
         }
-        self.kept.push(IncidentView {
+        let mut extension = IncidentExtension::default();
+        if service.is_none() {
+            extension.affected = run.services.iter().map(|service| service.name.clone()).collect();
+        }
+        let view = IncidentView {
             node: node.clone(),
-            generation,
+            generation: run.generation,
             service: service.map(str::to_owned),
             state: state.to_owned(),
             reason: String::new(),
@@ -198,14 +222,18 @@ impl Incidents {
             began_earlier: false,
             until_us: None,
             then: None,
-        });
+        };
+        self.kept.push(Extended::new(view, extension));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rumormill_core::Member;
+
+    fn views(incidents: &Incidents) -> Vec<IncidentView> {
+        incidents.list().incidents.into_iter().map(|it| it.base).collect()
+    }
 
     /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
     fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
@@ -244,7 +272,7 @@ mod tests {
                 it.since_us
             )
         };
-        assert_eq!(incidents.list().incidents.into_iter().map(words).collect::<Vec<_>>(), expected);
+        assert_eq!(views(&incidents).into_iter().map(words).collect::<Vec<_>>(), expected);
     }
 
     #[test]
@@ -272,8 +300,41 @@ mod tests {
         play(&mut incidents, "c", &[(1, Status::Down)]);
         incidents.on_event(&Event::Round { number: 1 }, &Members::default(), Instant::from_micros(5));
         play(&mut incidents, "c", &[(1, Status::Left)]);
-        let ends: Vec<_> = incidents.list().incidents.into_iter().map(|it| (it.until_us, it.then)).collect();
+        let ends: Vec<_> = views(&incidents).into_iter().map(|it| (it.until_us, it.then)).collect();
         assert_eq!(ends, [(Some(5), Some(REMOVED.to_owned()))]);
+    }
+
+    #[test]
+    fn member_incident_names_the_services_of_the_generation_that_failed() {
+        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut update = |generation, status, service: &str, is_member_event| {
+            let mut member = Member::new(id.clone(), Generation(generation), status, None);
+            member.metadata.services = [Service::new(service)].into();
+            let event = match is_member_event {
+                true => Event::Member {
+                    id: id.clone(),
+                    incarnation: member.incarnation,
+                    status,
+                    was: Some(Status::Alive),
+                },
+                false => Event::Service {
+                    node: id.clone(),
+                    name: service.into(),
+                    health: Some(Health::Up),
+                    reason: "".into(),
+                },
+            };
+            incidents.on_event(&event, &[member].into_iter().collect(), Instant::ZERO);
+        };
+        update(1, Status::Alive, "web", true);
+        update(1, Status::Alive, "shop", false);
+        // The member restarts before it is suspected, and then fails and restarts again.
+        update(2, Status::Alive, "mail", true);
+        update(2, Status::Down, "mail", true);
+        update(3, Status::Alive, "search", true);
+        let affected: Vec<_> =
+            incidents.list().incidents.into_iter().map(|it| it.extension.affected).collect();
+        assert_eq!(affected, [["shop"], ["mail"]]);
     }
 
     #[test]
@@ -284,7 +345,7 @@ mod tests {
         for (after_s, then) in [(3_599, None), (3_600, Some("expired"))] {
             let now = Instant::ZERO + Duration::from_secs(after_s);
             incidents.on_event(&Event::Round { number: 1 }, &members, now);
-            let merge = &incidents.list().incidents[0];
+            let merge = &views(&incidents)[0];
             assert_eq!((merge.state.as_str(), merge.then.as_deref()), ("merged", then));
             assert!(merge.reason.starts_with("c connected to b"), "{}", merge.reason);
         }
@@ -295,7 +356,7 @@ mod tests {
         let mut incidents = Incidents::default();
         play(&mut incidents, "c", &[(1, Status::Down)]);
         play(&mut incidents, "c", &[(1, Status::Left)]);
-        let ends: Vec<_> = incidents.list().incidents.into_iter().map(|it| it.then).collect();
+        let ends: Vec<_> = views(&incidents).into_iter().map(|it| it.then).collect();
         assert_eq!(ends, [Some("left".to_owned())]);
     }
 
@@ -304,7 +365,7 @@ mod tests {
         let mut incidents = Incidents::default();
         let course = [(1, Status::Alive), (2, Status::Alive), (2, Status::Suspect), (3, Status::Alive)];
         play(&mut incidents, "c", &course);
-        let runs: Vec<_> = incidents.list().incidents.iter().map(|it| it.generation.0).collect();
+        let runs: Vec<_> = views(&incidents).iter().map(|it| it.generation.0).collect();
         assert_eq!(runs, [1, 2]);
     }
 
@@ -324,7 +385,7 @@ mod tests {
             };
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        let earlier: Vec<_> = incidents.list().incidents.iter().map(|it| it.began_earlier).collect();
+        let earlier: Vec<_> = views(&incidents).iter().map(|it| it.began_earlier).collect();
         assert_eq!(earlier, [true, false, true]);
     }
 
@@ -341,7 +402,7 @@ mod tests {
         ] {
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        assert_eq!(incidents.list().incidents[0].reason, "");
+        assert_eq!(views(&incidents)[0].reason, "");
     }
 
     #[test]
@@ -353,7 +414,7 @@ mod tests {
             let event = Event::Service { node: node.clone(), name: "web".into(), health, reason: "".into() };
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        let ends: Vec<_> = incidents.list().incidents.into_iter().filter_map(|it| it.then).collect();
+        let ends: Vec<_> = views(&incidents).into_iter().filter_map(|it| it.then).collect();
         assert_eq!(ends, ["restarted", WITHDRAWN]);
     }
 
@@ -368,7 +429,7 @@ mod tests {
         ] {
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        assert!(incidents.list().incidents.iter().all(|it| it.service.is_none()));
+        assert!(views(&incidents).iter().all(|it| it.service.is_none()));
     }
 
     #[test]
@@ -376,7 +437,7 @@ mod tests {
         let mut incidents = Incidents::default();
         play(&mut incidents, "a", &[(1, Status::Down)]);
         play(&mut incidents, "b", &[(1, Status::Suspect), (1, Status::Alive)].repeat(KEPT_MAX));
-        let list = incidents.list().incidents;
+        let list = views(&incidents);
         assert_eq!((list.len(), list[0].node.as_str()), (KEPT_MAX, "a"));
     }
 }

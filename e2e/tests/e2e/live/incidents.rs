@@ -146,5 +146,12 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     wait_for_value(&browser, MARKUP, MARKUP).await;
     wait_for_text(&browser, "live-diff", &[MARKUP]).await;
     assert_eq!(count(&browser, "#injected").await, 0);
+
+    // The incident still names the services after n3 has returned without them.
+    let arguments = ["--insecure", "--name", "n3", "--join", &cluster.url(0)];
+    let _restarted = Server::node(&free_address(), &arguments).await;
+    open_tab(&browser, "events").await;
+    wait_for_row(&browser, &by_testid("live-incident"), &["n3", "Node down", "billing", "node restarted"])
+        .await;
     browser.assert_quiet_console().await;
 }

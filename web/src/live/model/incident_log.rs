@@ -4,9 +4,10 @@
 //! members with the longest uptime fill these gaps.
 
 use crate::format::{age, at_least, natural_order, untimed};
+pub use crate::live::model::incidents::Incident;
 use crate::live::model::incidents::{self, NODE_LOST, is_absence_of, is_instant, is_ongoing};
 use crate::live::model::labels::Severity;
-use rumormill_api::IncidentView;
+use rumormill_api::ExtendedIncident;
 use rumormill_core::{NodeId, sort::sort_by};
 
 /// Maximum number of closed incidents that are kept after nodes stop reporting them.
@@ -25,13 +26,6 @@ pub enum Source {
     Oldest,
     /// The other member with the second-longest uptime. It has recorded the outages of `Oldest`.
     SecondOldest,
-}
-
-/// An incident, and the node that recorded it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Incident {
-    pub view: IncidentView,
-    pub witness: NodeId,
 }
 
 impl Incident {
@@ -93,7 +87,7 @@ impl Incident {
 #[derive(Debug, Clone, Default)]
 pub struct IncidentLog {
     /// The latest response of each [`Source`].
-    responses: [Option<(NodeId, Vec<IncidentView>)>; 3],
+    responses: [Option<Vec<Incident>>; 3],
     /// The deduplicated incidents, in the order of `sorted`. A closed incident is kept even if the node that
     /// recorded it restarts or is no longer queried.
     pub all: Vec<Incident>,
@@ -101,25 +95,20 @@ pub struct IncidentLog {
 
 impl IncidentLog {
     /// Stores the incidents that `witness` has recorded.
-    pub fn record(&mut self, source: Source, witness: NodeId, incidents: Vec<IncidentView>) {
-        let response = Some((witness, incidents));
+    pub fn record(&mut self, source: Source, witness: NodeId, incidents: Vec<ExtendedIncident>) {
+        let incident = |it: ExtendedIncident| Incident {
+            view: it.base,
+            witness: witness.clone(),
+            affected: it.extension.affected,
+        };
+        let response = Some(incidents.into_iter().map(incident).collect());
         if self.responses[source as usize] == response {
             return;
         }
         self.responses[source as usize] = response;
-        let Some((_, own)) = &self.responses[0] else { return };
-        let reported = self
-            .responses
-            .iter()
-            .flatten()
-            .flat_map(|(witness, all)| all.iter().map(move |it| (it, witness)));
-        let closed = self.closed().take(CLOSED_MAX).map(|it| (&it.view, &it.witness));
-        let distinct = incidents::distinct(reported.chain(closed), own).into_iter();
-        self.all = sorted(
-            distinct
-                .map(|(view, witness)| Incident { view: view.clone(), witness: witness.clone() })
-                .collect(),
-        );
+        let Some(own) = &self.responses[0] else { return };
+        let all = self.responses.iter().flatten().flatten().chain(self.closed().take(CLOSED_MAX));
+        self.all = sorted(incidents::distinct(all, own).into_iter().cloned().collect());
     }
 
     /// Returns the data that remains valid after a switch to another node: the closed incidents.

@@ -1,6 +1,7 @@
 use super::*;
 use crate::live::fixtures::{id, snapshot, status};
 use crate::live::model::state::View;
+use rumormill_api::{Extended, IncidentView};
 use rumormill_core::Generation;
 
 /// Returns an incident in which `node` is in `state` for the given span of seconds, and then changes to
@@ -32,19 +33,23 @@ fn late(incident: IncidentView) -> IncidentView {
     IncidentView { began_earlier: true, ..incident }
 }
 
+fn extended(incidents: &[IncidentView]) -> Vec<ExtendedIncident> {
+    incidents.iter().map(|view| Extended::new(view.clone(), Default::default())).collect()
+}
+
 /// Combines the incident records of the connected node `a` and the members `b` and `w`, in that order.
 fn combined(responses: &[&[IncidentView]]) -> IncidentLog {
     let mut log = IncidentLog::default();
     let sources = [(Source::Connected, "a"), (Source::Oldest, "b"), (Source::SecondOldest, "w")];
     for ((source, witness), incidents) in sources.into_iter().zip(responses) {
-        log.record(source, id(witness), incidents.to_vec());
+        log.record(source, id(witness), extended(incidents));
     }
     log
 }
 
 /// Formats the witness, the node, the event, the duration and the outcome of an incident.
 fn describe(incident: &Incident) -> String {
-    let Incident { view, witness } = incident;
+    let Incident { view, witness, .. } = incident;
     let parts = [incident.event().1, &incident.duration(60_000_000), incident.outcome()];
     let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     format!("{witness} saw {}: {}", view.node, parts.join(", "))
@@ -165,7 +170,7 @@ fn separate_incidents_from_one_witness_stay_separate() {
     let expected = ["a saw c: Instance down, 1.0 s, recovered", "a saw c: Instance down, 2.0 s, recovered"];
     check(&[&twice, &twice], &expected);
     let mut log = combined(&[&twice]);
-    log.record(Source::Oldest, id("a"), twice.to_vec());
+    log.record(Source::Oldest, id("a"), extended(&twice));
     assert_eq!(log.all.len(), 2, "records from the same node in two roles are deduplicated");
 }
 
@@ -267,5 +272,8 @@ fn oldest_members_supply_incidents_from_before_the_observed_node_started() {
     ];
     check(&[&own, &oldest, &next], &expected);
     let log = combined(&[&own, &oldest]);
-    assert_eq!(log.of_member(&id("c")), Some(&Incident { view: oldest[0].clone(), witness: id("b") }));
+    assert_eq!(
+        log.of_member(&id("c")),
+        Some(&Incident { view: oldest[0].clone(), witness: id("b"), affected: Vec::new() })
+    );
 }

@@ -17,22 +17,30 @@ const FIRST_CHECK_US: u64 = 1_000_000;
 pub const NODE_LOST: &str = "gone with its node";
 
 /// An incident, and the node that recorded it.
-pub type Witnessed<'a> = (&'a IncidentView, &'a NodeId);
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Incident {
+    pub view: IncidentView,
+    pub witness: NodeId,
+    /// For the incident of a member, the names of its services when the incident began. Released nodes report none.
+    pub affected: Vec<String>,
+}
 
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
-pub fn distinct<'a>(all: impl Iterator<Item = Witnessed<'a>>, own: &[IncidentView]) -> Vec<Witnessed<'a>> {
+pub fn distinct<'a>(all: impl Iterator<Item = &'a Incident>, own: &[Incident]) -> Vec<&'a Incident> {
     // An incident counts as ongoing only if the connected node also reports it as ongoing.
     let is_confirmed = |it: &IncidentView| {
-        own.iter().any(|own| is_ongoing(own) && is_same_subject(own, it) && own.state == it.state)
+        own.iter().any(|Incident { view, .. }| {
+            is_ongoing(view) && is_same_subject(view, it) && view.state == it.state
+        })
     };
-    let mut kept: Vec<Witnessed<'a>> = Vec::new();
-    for (new, witness) in all.filter(|(it, _)| !is_start(it) && (!is_ongoing(it) || is_confirmed(it))) {
+    let mut kept: Vec<&Incident> = Vec::new();
+    for new in all.filter(|it| !is_start(&it.view) && (!is_ongoing(&it.view) || is_confirmed(&it.view))) {
         // Two records from the same witness are separate incidents, unless they start at the same time and
         // are thus duplicates.
-        let is_rival = |(it, by): &Witnessed<'_>| *by != witness || it.since_us == new.since_us;
-        if !kept.iter().any(|it| is_rival(it) && covers(it.0, new)) {
-            kept.retain(|it| !(is_rival(it) && covers(new, it.0)));
-            kept.push((new, witness));
+        let is_rival = |it: &Incident| it.witness != new.witness || it.view.since_us == new.view.since_us;
+        if !kept.iter().any(|it| is_rival(it) && covers(&it.view, &new.view)) {
+            kept.retain(|it| !(is_rival(it) && covers(&new.view, &it.view)));
+            kept.push(new);
         }
     }
     kept

@@ -10,8 +10,8 @@ use crate::live::model::replicas::Replicas;
 use crate::live::model::state::View;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::{
-    ArrivalRequest, CapacityView, DiskView, FactList, IncidentList, InstanceList, InstanceView, MemberView,
-    PeerQuery, SeenView, SyncView,
+    ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
+    MemberView, PeerQuery, SeenView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
@@ -268,7 +268,7 @@ impl Queries {
                 }
             }
             Query::Incidents(source, member) => {
-                if let Ok(IncidentList { incidents }) = parse(value) {
+                if let Ok(ExtendedIncidentList { incidents, .. }) = parse(value) {
                     self.incidents.record(source, member, incidents);
                 }
             }

@@ -75,7 +75,7 @@ pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
     }
 }
 
-/// Renders the affected instance, or the services of a node that is still affected.
+/// Renders the affected instance, or the affected services of a node.
 fn subject(screen: &Screen, incident: &Incident) -> Html {
     let (view, node) = (screen.view(), &incident.view.node);
     match incident.instance() {
@@ -85,7 +85,7 @@ fn subject(screen: &Screen, incident: &Incident) -> Html {
                 services::grouped(view.instances().iter().filter(|instance| instance.node == *node));
             some_of(services.iter().map(|service| service_link(screen, service.name)), SERVICES_MAX)
         }
-        None => Html::default(),
+        None => some_of(incident.affected.iter().map(|name| service_link(screen, name)), SERVICES_MAX),
     }
 }
 
