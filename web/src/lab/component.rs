@@ -205,7 +205,7 @@ impl Component for Lab {
             }
         }
         lab.apply_input(ctx);
-        take_file(ctx);
+        lab.take_file(ctx);
         lab
     }
 
@@ -216,7 +216,7 @@ impl Component for Lab {
             self.apply_input(ctx);
         }
         if ctx.props().file != old.file {
-            take_file(ctx);
+            self.take_file(ctx);
         }
         self.revision += 1;
         true
@@ -309,15 +309,16 @@ fn listen_to_keys(ctx: &Context<Lab>, view: &Rc<RefCell<View>>) -> Listener {
     })
 }
 
-/// Opens the file that the user dropped on the page, if any.
-fn take_file(ctx: &Context<Lab>) {
-    if let Some(file) = &ctx.props().file {
-        let given = ctx.link().callback(|given| Msg::Dispatch(Action::OpenFile(Box::new(given))));
-        files::read(file.clone(), BYTES_MAX, move |it| given.emit(it));
-    }
-}
-
 impl Lab {
+    /// Opens the file that the user dropped on the page, if any.
+    fn take_file(&self, ctx: &Context<Self>) {
+        if let Some(file) = &ctx.props().file {
+            self.view.borrow_mut().has_chosen_file = true;
+            let given = ctx.link().callback(|given| Msg::Dispatch(Action::OpenFile(Box::new(given))));
+            files::read(file.clone(), BYTES_MAX, move |it| given.emit(it));
+        }
+    }
+
     fn apply_input(&mut self, ctx: &Context<Self>) {
         match &ctx.props().input {
             Some((_, LabInput::Cluster(handoff))) => {
@@ -334,7 +335,8 @@ impl Lab {
             match given.bytes.as_ref().ok().and_then(|bytes| scenario_file::run_in(bytes)) {
                 Some(Ok(run)) => {
                     ctx.props().on_run.emit(AttrValue::from(run.to_owned()));
-                    return false;
+                    self.view.borrow_mut().has_chosen_file = false;
+                    return true;
                 }
                 Some(Err(Changed)) => {
                     given.bytes = Err(format!(

@@ -89,12 +89,18 @@ impl Lab {
 
     /// Renders the Replay section while no recording is open.
     fn render_empty(&self, ctx: &Context<Self>, view: &View, on: &Callback<Action>) -> Html {
+        let is_loading = view.has_chosen_file && view.not_opened.is_none() && self.failed.is_none();
+        let (facts, status) = if is_loading {
+            ("Opening the recording…", "Loading")
+        } else {
+            ("No recording is open", "Idle")
+        };
         html! {
             <div class="lab" data-testid="replay">
-                <SourceBar badge="REPLAY" facts="No recording is open" status="Idle" tone={Tone::Still} />
+                <SourceBar badge="REPLAY" {facts} {status} tone={Tone::Still} />
                 <div class="replay-none">
                     { self.notices(ctx, view, on) }
-                    { no_recording(&on_file(on)) }
+                    if !is_loading { { no_recording(&on_file(on)) } }
                 </div>
             </div>
         }

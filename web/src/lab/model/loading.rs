@@ -167,7 +167,7 @@ impl View {
     /// Sends a recording file to the worker for parsing. A recording that is already open stays on screen
     /// until the new file has been parsed.
     pub(in crate::lab) fn open_file(&mut self, given: Given) -> Vec<Command> {
-        self.not_opened = None;
+        (self.not_opened, self.has_chosen_file) = (None, true);
         match given.bytes {
             Ok(bytes) => {
                 // The previous file may still be loading. Give each file its own number to match it with the

@@ -83,6 +83,8 @@ pub struct View {
     pub replay: Option<Rc<RecordingSummary>>,
     /// The name and error of a file that failed to open.
     pub not_opened: Option<(String, String)>,
+    /// Whether the user has chosen a recording. Until it is open or has failed to open, it is loading.
+    pub has_chosen_file: bool,
     /// The name shown in the preset selector if the simulation does not come from a preset.
     pub own_name: String,
     /// The simulator's description of the current cluster, updated whenever its gossip or network settings
@@ -228,7 +230,7 @@ impl View {
             Action::Story(wish) => return self.move_story(wish),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenFile(given) => return self.open_file(*given),
-            Action::DismissFile => self.not_opened = None,
+            Action::DismissFile => (self.not_opened, self.has_chosen_file) = (None, false),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
             Action::TakeOver(handoff) => return self.take_over(*handoff),
