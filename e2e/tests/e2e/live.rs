@@ -101,6 +101,35 @@ async fn edits_preserve_numbers_and_detect_concurrent_changes() {
 }
 
 #[tokio::test]
+async fn unsaved_input_is_kept_per_key_until_it_is_discarded() {
+    let (cluster, browser) = cluster_and_page(1).await;
+    for key in ["a", "b"] {
+        put(&cluster, 0, key, json!(format!("stored {key}"))).await;
+    }
+    open_tab(&browser, "keys").await;
+    for key in ["a", "b"] {
+        select_key(&browser, key).await;
+        wait_for_script(&browser, CONTENT, json!(format!("stored {key}"))).await;
+        fill(&browser, &by_testid("live-content"), &format!("draft {key}")).await;
+    }
+    select_key(&browser, "a").await;
+    wait_for_script(&browser, CONTENT, json!("draft a")).await;
+    click(&browser, "live-discard").await;
+    wait_for_script(&browser, CONTENT, json!("stored a")).await;
+    select_key(&browser, "b").await;
+    wait_for_script(&browser, CONTENT, json!("draft b")).await;
+
+    // The form for a new key warns before it replaces an existing one.
+    open_tab(&browser, "keys").await;
+    wait_for_script(&browser, CONTENT, json!("")).await;
+    fill(&browser, &by_testid("live-key"), "a").await;
+    wait_for_text(&browser, "live-write-send", &["Overwrite"]).await;
+    browser.text("#live-write-help", |text| text == "This key exists, with the value stored a").await;
+    wait_for_all_nodes(&cluster, "keys/b", "value", json!("stored b")).await;
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
 async fn dashboard_writes_reach_all_nodes() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     open_tab(&browser, "nodes").await;
@@ -304,6 +333,16 @@ async fn dashboard_fails_over_when_its_node_crashes() {
     click(&browser, "live-failover-close").await;
     open_tab(&browser, "nodes").await;
     wait_for_members(&browser, "down", 1).await;
+
+    // The browser's older history entries name n1, but going back must not reconnect to it.
+    for _ in 0..2 {
+        browser.client().back().await.expect("failed to navigate back");
+    }
+    wait_for_tab(&browser, "keys").await;
+    let names_n2 = format!("return location.hash.includes('{}')", address(&cluster, 1));
+    wait_for_script(&browser, &names_n2, json!(true)).await;
+    wait_for_observed_node(&browser, "n2").await;
+    open_tab(&browser, "nodes").await;
 
     let arguments = ["--insecure", "--name", "n1", "--join", &cluster.url(1)];
     let _restarted = Server::node(&address(&cluster, 0), &arguments).await;
