@@ -21,6 +21,9 @@ const CONNECTIONS: usize = 16;
 /// Number of distinct keys that a throughput measurement writes.
 const KEYS: u64 = 10_000;
 
+/// Number of times that each cluster is measured to find the cost of the history.
+const HISTORY_TURNS: u32 = 20;
+
 /// The rows of the table: each has a label, a unit and a number of decimal places.
 const ROWS: [(&str, &str, usize); 7] = [
     ("Writes per second", "", 0),
@@ -75,15 +78,23 @@ async fn main() -> Result<()> {
 /// Prints the write throughput and the memory of a large store, with and without the history.
 async fn history_cost(program: &Path) -> Result<()> {
     let systems = [System::WithoutHistory, System::Plain];
-    let mut rates = [Vec::new(), Vec::new()];
-    for round in 1..=5 {
-        for (system, rates) in systems.into_iter().zip(&mut rates) {
-            let [rate, ..] = measure(system, program, Duration::from_secs(5)).await?;
-            eprintln!("round {round}: {system:?}: {rate:.0} writes per second");
-            rates.push(rate);
+    let mut clusters = Vec::new();
+    for system in systems {
+        clusters.push(started(system, program).await?);
+    }
+    // The machine's speed drifts by more than the history costs, so the clusters take many short turns.
+    let mut rates = [0.0; 2];
+    for _ in 0..HISTORY_TURNS {
+        for (cluster, rate) in clusters.iter().zip(&mut rates) {
+            let (limit, write) = (Limit::Time(Duration::from_secs(2)), |number| cluster.write(number % KEYS));
+            let load = Load::run(cluster.port(0), CONNECTIONS, limit, write).await?;
+            *rate += load.per_second() / f64::from(HISTORY_TURNS);
+            // Let the nodes finish their disk writes.
+            sleep(Duration::from_millis(300)).await;
         }
     }
-    let [without, with] = rates.map(|rates| load::quantile(rates, 0.5));
+    drop(clusters);
+    let [without, with] = rates;
     let change = (with / without - 1.0) * 100.0;
     println!("Writes per second: {without:.0} without history, {with:.0} with history ({change:+.1} %).");
     for system in systems {
@@ -97,14 +108,20 @@ fn on_path(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&std::env::var_os("PATH")?).map(|dir| dir.join(name)).find(|path| path.is_file())
 }
 
-/// Starts a cluster and returns one value for each of [`ROWS`].
-async fn measure(system: System, program: &Path, span: Duration) -> Result<[f64; 7]> {
+/// Starts three nodes with data directories, and waits until each accepts writes.
+async fn started(system: System, program: &Path) -> Result<Cluster> {
     let mut cluster = Cluster::new(system, program, true)?;
     (0..3).try_for_each(|node| cluster.start(node))?;
     for node in 0..3 {
         cluster.first_write(node).await?;
     }
     sleep(Duration::from_secs(3)).await;
+    Ok(cluster)
+}
+
+/// Starts a cluster and returns one value for each of [`ROWS`].
+async fn measure(system: System, program: &Path, span: Duration) -> Result<[f64; 7]> {
+    let mut cluster = started(system, program).await?;
     let leader = cluster.leader().await?;
     let follower = (leader + 1) % 3;
     let idle = cluster.resident_mb(follower)?;
