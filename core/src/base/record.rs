@@ -163,8 +163,12 @@ const PREALLOCATED_MAX: usize = 1_024;
 
 /// Encodes `value` as a record body, without the length prefix.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    let room = Trimmed { bytes: Vec::with_capacity(INITIAL_CAPACITY), zeros: 0 };
-    postcard::serialize_with_flavor(value, room).expect("these types always encode")
+    append(value, Vec::with_capacity(INITIAL_CAPACITY))
+}
+
+/// Like [`encode`], but appends the record body to `bytes`.
+pub fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
+    postcard::serialize_with_flavor(value, Trimmed { bytes, zeros: 0 }).expect("these types always encode")
 }
 
 /// Initial capacity of the encoding buffer, in bytes.
@@ -181,7 +185,9 @@ impl ser_flavors::Flavor for Trimmed {
     type Output = Vec<u8>;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.try_extend(&[byte])
+        self.zeros = if byte == 0 { self.zeros + 1 } else { 0 };
+        self.bytes.push(byte);
+        Ok(())
     }
 
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {

@@ -70,7 +70,8 @@ impl Cluster {
     /// Prepares a cluster. Only Rumormill can run without data directories.
     pub(crate) fn new(system: System, program: &Path, has_disks: bool) -> Result<Self> {
         // The temporary directory may be in memory, where syncing a file costs nothing.
-        let directory = std::env::current_exe()?.with_file_name(format!("compare-{}-{system:?}", std::process::id()));
+        let directory =
+            std::env::current_exe()?.with_file_name(format!("compare-{}-{system:?}", std::process::id()));
         fs::create_dir(&directory)?;
         let listeners = (0..9).map(|_| TcpListener::bind((HOST, 0))).collect::<Result<Vec<_>, _>>()?;
         let port = |index: usize| listeners[index].local_addr().expect("a bound socket").port();

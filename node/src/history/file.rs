@@ -87,9 +87,12 @@ impl Frame {
         let key = Some(key).filter(|key| *key != self.last_key);
         key.inspect(|key| (*key).clone_into(&mut self.last_key));
         let new_author = (author == next).then_some(&*version.author);
-        let bytes = record::encode(&Record { key, new_author, author, version });
-        self.bytes.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
-        self.bytes.extend_from_slice(&bytes);
+        self.bytes.extend_from_slice(&[0; 4]);
+        let start = self.bytes.len();
+        self.bytes =
+            record::append(&Record { key, new_author, author, version }, std::mem::take(&mut self.bytes));
+        let len = (self.bytes.len() - start) as u32;
+        self.bytes[start - 4..start].copy_from_slice(&len.to_le_bytes());
     }
 
     pub(super) fn len(&self) -> usize {

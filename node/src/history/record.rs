@@ -312,6 +312,7 @@ impl State {
     /// Stores new or changed versions of `key`, except for those that a purge covers.
     pub(super) fn put(&mut self, key: &str, new: impl IntoIterator<Item = Version>) {
         let (purged_us, unsaved) = (self.marks.until_us(key), &mut self.unsaved);
+        let list_bytes_max = self.table.list_bytes_max;
         self.table.update(key, |versions| {
             let mut is_after_purged = false;
             for mut version in new {
@@ -323,7 +324,7 @@ impl State {
                 }
                 version.has_gap |= is_after_purged;
                 unsaved.iter_mut().for_each(|frame| frame.push(key, &version));
-                versions.put(version);
+                versions.put(key, version, list_bytes_max);
             }
         });
         self.enforce_limits();

@@ -65,7 +65,7 @@ pub(super) fn open(store: &mut Store, directory: Option<&Path>, settings: Settin
                 return table.add_unrecorded(key.as_str(), kind, version.at_us);
             }
             version.author = table.intern(Author::clone(&version.author));
-            table.update(key.as_str(), |versions| versions.put(version));
+            table.update(key.as_str(), |versions| versions.put(key.as_str(), version, None));
         });
         let directory = directory.display();
         read.inspect_err(

@@ -3,19 +3,18 @@
 //! When the table is full, an eviction frees an eighth of it, so that the cost per write is small. It first
 //! shortens the longest lists to a common size, which protects quiet keys from busy ones. Only if that is not
 //! enough does it remove whole lists, starting with the key that changed least recently.
+//!
+//! The common size then stays in effect while the table is nearly full. A list of that size drops its oldest version
+//! for each new one, so a steady load needs neither further evictions, which visit every list, nor reallocations.
 
 use super::unrecorded::UnrecordedDeletes;
-use super::version::{Author, Version, Versions};
+use super::version::{Author, VERSIONS_MIN, Version, Versions};
 use rumormill_core::store::{Key, Kind};
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 use std::sync::Arc;
-
-/// Number of versions below which a list is not shortened: the current one, and enough earlier ones to undo a
-/// few failed attempts at a fix.
-const VERSIONS_MIN: usize = 4;
 
 /// Estimated memory of an [`Author`] with its names and its slot in the table.
 const AUTHOR_BYTES: usize = 256;
@@ -49,6 +48,8 @@ pub(super) struct Table {
     /// The part of `bytes` that belongs to lists with [only metadata](Versions::is_metadata).
     metadata_bytes: usize,
     pub(super) bytes_max: usize,
+    /// The size to which the last eviction shortened the lists, while the table is at least three quarters full.
+    pub(super) list_bytes_max: Option<usize>,
     /// Every key that was deleted after this time has a list, unless its history was purged. In microseconds
     /// since the Unix epoch.
     pub(super) since_us: u64,
@@ -65,6 +66,7 @@ impl Table {
             bytes: 0,
             metadata_bytes: 0,
             bytes_max,
+            list_bytes_max: None,
             since_us,
         }
     }
@@ -182,6 +184,9 @@ impl Table {
                 self.evict_lists(self.bytes() - 7 * eighth, |_| true);
             }
         }
+        if self.bytes() < 6 * eighth {
+            self.list_bytes_max = None;
+        }
     }
 
     /// Frees up to `excess` bytes by shortening the largest lists to a common size.
@@ -207,6 +212,7 @@ impl Table {
             let middle = cap.midpoint(too_large);
             if freed(middle) >= excess { cap = middle } else { too_large = middle }
         }
+        self.list_bytes_max = Some(cap);
         self.update_all(|key, versions| {
             let mut len = versions.list().len();
             if len <= VERSIONS_MIN || versions.bytes(key.as_str()) <= cap {

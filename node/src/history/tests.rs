@@ -467,6 +467,32 @@ fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
 }
 
 #[test]
+fn steady_overwrites_of_a_full_history_need_no_further_evictions() {
+    let mut a = Replica::open(store("a"), None, SMALL);
+    let mut overwrite = |rounds: std::ops::Range<usize>| {
+        let mut evictions = 0;
+        for number in rounds.start * 20..rounds.end * 20 {
+            let before = a.history.lock().table.bytes();
+            a.set(&format!("key/{}", number % 20), &format!("{:04}", number / 20));
+            evictions += usize::from(a.history.lock().table.bytes() < before);
+        }
+        evictions
+    };
+    assert!(overwrite(0..100) > 0);
+    assert_eq!(overwrite(100..300), 0);
+    let versions = a.versions("key/7");
+    let expected: Vec<_> =
+        (300 - versions.len()..299).rev().map(|round| format!("{round:04}//Replaced")).collect();
+    assert!(versions.len() > 10, "{versions:?}");
+    assert_eq!(versions[1..].join(" "), expected.join(" ") + "/gap");
+
+    // The lists grow again once there is room.
+    assert!(a.history.lock().table.expire(now().as_micros()));
+    (0..100).for_each(|round| drop(a.set("key/7", &round.to_string())));
+    assert_eq!(a.versions("key/7").len(), 101);
+}
+
+#[test]
 fn damaged_or_outdated_file_keeps_intact_versions_but_is_not_trusted() {
     let directory = directory("damaged");
     let file = directory.join("history.log");

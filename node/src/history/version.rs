@@ -11,6 +11,10 @@ use std::sync::Arc;
 /// empty, and a slot in the index of deleted keys.
 const LIST_BYTES: usize = 144;
 
+/// Number of versions below which a list is not shortened: the current one, and enough earlier ones to undo a
+/// few failed attempts at a fix.
+pub(super) const VERSIONS_MIN: usize = 4;
+
 /// Number of versions of a key that are searched for a write that is being sent or received. The limit bounds
 /// the work per write for a busy key.
 const RECENT_MAX: usize = 64;
@@ -175,17 +179,27 @@ impl Versions {
         positions.find(|(version, _)| version.id == id).map(|(_, position)| position)
     }
 
-    /// Inserts a version, or replaces the one with the same ID and time.
-    pub(super) fn put(&mut self, version: Version) {
+    /// Inserts a version, or replaces the one with the same ID and time. If the list of `key` would grow beyond
+    /// `bytes_max`, its oldest version is removed.
+    pub(super) fn put(&mut self, key: &str, mut version: Version, bytes_max: Option<usize>) {
         self.value_bytes += version.value_bytes();
         if let Some(position) = self.position(version.id, version.at_us) {
             self.value_bytes -= self.list[position].value_bytes();
             self.list[position] = version;
             return;
         }
-        if self.list.len() == self.list.capacity() {
+        let len = self.list.len();
+        if len >= VERSIONS_MIN
+            && self.list[0].at_us < version.at_us
+            && bytes_max.is_some_and(|max| Self::bytes_of(key, len + 1, self.value_bytes) > max)
+        {
+            self.value_bytes -= self.list.remove(0).value_bytes();
+            // The first version follows the removed one, whether or not it is the new one.
+            self.list[0].has_gap = true;
+            version.has_gap |= version.at_us < self.list[0].at_us;
+        } else if len == self.list.capacity() {
             // The default growth would waste up to half of the history's memory.
-            self.list.reserve_exact(1 + self.list.len() / 4);
+            self.list.reserve_exact(1 + len / 4);
         }
         let later = self.list.iter().rev().take_while(|other| other.at_us > version.at_us).count();
         self.list.insert(self.list.len() - later, version);
