@@ -208,10 +208,10 @@ impl App {
     /// Navigates to the URL hash `hash`. An unknown route opens the Live section if a node served the
     /// dashboard, and the Lab section otherwise.
     fn navigate(&mut self, hash: &str) {
-        let asked = Route::parse(hash);
+        let requested = Route::parse(hash);
         let first = if self.own_node.is_some() { Section::Live } else { Section::Lab };
-        let is_new = asked.is_none() || self.visited[Section::Live as usize].is_none();
-        let mut route = asked.unwrap_or_else(|| Route::to(first, ""));
+        let is_new = requested.is_none() || self.visited[Section::Live as usize].is_none();
+        let mut route = requested.unwrap_or_else(|| Route::to(first, ""));
         // If the URL names no node, the Live section connects to the node that served the dashboard.
         if let Some(own) = self.own_node.as_ref().filter(|_| route.section == Section::Live && is_new) {
             let link = Link::parse(&route.query);

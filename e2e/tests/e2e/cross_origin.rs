@@ -8,12 +8,12 @@ use std::{fs, time::Duration};
 /// Makes every kind of request that a page can make to a node, and returns `true` for each one that succeeds.
 const ATTEMPT: &str = "async (node) => {
     const ask = (path, options) => fetch(node + path, options).then((answer) => answer.ok, () => false);
-    const hear = (path, ...protocols) => new Promise((heard) => {
+    const firstMessage = (path, ...protocols) => new Promise((resolve) => {
         const socket = new WebSocket(node.replace('http', 'ws') + path, protocols);
-        socket.onmessage = ({ data }) => { heard(JSON.parse(data)); socket.close(); };
-        socket.onclose = () => heard(null);
+        socket.onmessage = ({ data }) => { resolve(JSON.parse(data)); socket.close(); };
+        socket.onclose = () => resolve(null);
     });
-    const observed = await hear('observe', 'rumormill.observe.v1');
+    const observed = await firstMessage('observe', 'rumormill.observe.v1');
     const badge = observed ? [observed.snapshot.badge] : [];
     const json = { 'content-type': 'application/json' };
     return {
@@ -22,7 +22,7 @@ const ATTEMPT: &str = "async (node) => {
         configure: await ask('api/v1/config', { method: 'PATCH', headers: json, body: '{\"fanout\": 0}' }),
         measure: await ask('metrics'),
         observe: observed !== null,
-        gossip: await hear('gossip', 'rumormill.v1+json', ...badge) !== null,
+        gossip: await firstMessage('gossip', 'rumormill.v1+json', ...badge) !== null,
     };
 }";
 
@@ -80,7 +80,7 @@ async fn node_rejects_foreign_origins() {
     browser.console().await;
     browser.script("document.body.innerHTML = `<iframe src=${arguments[0]}>`", vec![json!(node)]).await;
     until("the browser to reject the frame", Duration::from_secs(20), async || {
-        browser.console().await.iter().any(|said| said.text.contains("frame-ancestors")).then_some(())
+        browser.console().await.iter().any(|message| message.text.contains("frame-ancestors")).then_some(())
     })
     .await;
 

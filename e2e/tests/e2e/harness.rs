@@ -22,11 +22,11 @@ async fn console_reports_every_kind_of_error() {
         ("fetch('missing.json')", "404"),
     ] {
         browser.script(script, vec![]).await;
-        let heard = until("the console message", Duration::from_secs(20), async || {
+        let logged = until("the console message", Duration::from_secs(20), async || {
             browser.console().await.into_iter().find(|message| message.text.contains(expected))
         })
         .await;
-        assert_eq!(heard.level, "SEVERE", "{heard:?}");
+        assert_eq!(logged.level, "SEVERE", "{logged:?}");
     }
 }
 

@@ -20,9 +20,9 @@ use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
 use page::{
     LIMIT, MockServer, Stopped, address, assert_quiet_console_except, choose, cluster_and_page, confirm,
-    connect_to, count, fill, kill, observe_node, open_tab, pid, put, select_key, set_in_page, submit_write,
-    wait_for_all_nodes, wait_for_count, wait_for_element, wait_for_members, wait_for_node_selector,
-    wait_for_observed_node, wait_for_outcome, wait_for_script, wait_for_state, wait_for_tab, wait_for_text,
+    connect_to, count, fill, kill, open_tab, pid, put, select_key, select_node, set_in_page, submit_write,
+    wait_for_all_nodes, wait_for_connected_node, wait_for_count, wait_for_element, wait_for_members,
+    wait_for_node_selector, wait_for_outcome, wait_for_script, wait_for_state, wait_for_tab, wait_for_text,
     wait_for_value, write_in_page,
 };
 use reqwest::Method;
@@ -244,7 +244,7 @@ async fn connection_failures_have_distinct_messages() {
     let serve = |status, headers, body| MockServer::start(status, headers, body).address.to_string();
     // The console error for one address may arrive while the next one is being tried.
     let mut refusing = Vec::new();
-    for (at, words) in [
+    for (at, part) in [
         (free_address(), "Connection failed"),
         (serve("200 OK", "", "hi"), "Origin not allowed"),
         (serve("200 OK", open, "hello there"), "“hello there”"),
@@ -252,7 +252,7 @@ async fn connection_failures_have_distinct_messages() {
         (serve("401 Unauthorized", open, "<h1>Log in first</h1>"), "(HTTP 401): Log in first"),
     ] {
         connect_to(&browser, &at).await;
-        wait_for_text(&browser, "live-failure", &[words, &at]).await;
+        wait_for_text(&browser, "live-failure", &[part, &at]).await;
         refusing.push(at);
         assert_quiet_console_except(&browser, &refusing).await;
     }
@@ -266,7 +266,7 @@ async fn link_without_node_connects_to_the_serving_node() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?view=zones", cluster.url(0))).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     assert_eq!(browser.script("return location.hash.endsWith('&view=zones')", vec![]).await, true);
 }
 
@@ -275,22 +275,22 @@ async fn dashboard_switches_to_another_node() {
     let (cluster, browser) = cluster_and_page(NODES).await;
     wait_for_node_selector(&browser, "n1").await;
     connect_to(&browser, &address(&cluster, 1)).await;
-    wait_for_observed_node(&browser, "n2").await;
+    wait_for_connected_node(&browser, "n2").await;
     wait_for_node_selector(&browser, "n2").await;
     let hash = browser.script("return location.hash", vec![]).await;
     assert!(hash.as_str().is_some_and(|hash| hash.contains(&address(&cluster, 1))), "{hash}");
 
-    observe_node(&browser, "n3").await;
+    select_node(&browser, "n3").await;
     wait_for_node_selector(&browser, "n3").await;
 
     open_tab(&browser, "nodes").await;
     browser.click("[data-testid=live-member-n5]").await;
     browser.click("[data-testid=live-connect-to]").await;
-    wait_for_observed_node(&browser, "n5").await;
+    wait_for_connected_node(&browser, "n5").await;
     wait_for_node_selector(&browser, "n5").await;
 
     browser.client().back().await.expect("failed to navigate back");
-    wait_for_observed_node(&browser, "n3").await;
+    wait_for_connected_node(&browser, "n3").await;
     wait_for_node_selector(&browser, "n3").await;
     let recent = browser.script("return localStorage.getItem('rumormill.live.recent')", vec![]).await;
     assert!(recent.as_str().is_some_and(|recent| recent.contains(&address(&cluster, 4))), "{recent}");
@@ -310,7 +310,7 @@ async fn suspended_page_does_not_fail_over() {
         // The page would have failed over within two keep-alive intervals.
         sleep(Duration::from_secs(2)).await;
         assert_eq!(count(&browser, "[data-testid=live-failover]").await, 0, "busy for {busy_ms} ms");
-        wait_for_observed_node(&browser, "n1").await;
+        wait_for_connected_node(&browser, "n1").await;
     }
 }
 
@@ -326,7 +326,7 @@ async fn dashboard_fails_over_when_its_node_crashes() {
     wait_for_value(&browser, "kept", "yes").await;
     assert_eq!(count(&browser, &by_testid("live-replica")).await, u64::from(NODES), "the last data is kept");
     wait_for_text(&browser, "live-failover", &["n1 is not responding"]).await;
-    wait_for_observed_node(&browser, "n2").await;
+    wait_for_connected_node(&browser, "n2").await;
     wait_for_text(&browser, "live-key-title", &["kept"]).await;
     assert_eq!(browser.script(CONTENT, vec![]).await, "unsaved");
     browser.screenshot("live-failover").await;
@@ -341,7 +341,7 @@ async fn dashboard_fails_over_when_its_node_crashes() {
     wait_for_tab(&browser, "keys").await;
     let names_n2 = format!("return location.hash.includes('{}')", address(&cluster, 1));
     wait_for_script(&browser, &names_n2, json!(true)).await;
-    wait_for_observed_node(&browser, "n2").await;
+    wait_for_connected_node(&browser, "n2").await;
     open_tab(&browser, "nodes").await;
 
     let arguments = ["--insecure", "--name", "n1", "--join", &cluster.url(1)];
@@ -360,7 +360,7 @@ async fn write_delayed_at_frozen_node_does_not_replace_newer_write() {
     wait_for_all_nodes(&cluster, "keys/k", "value", json!("old")).await;
     let frozen = Stopped::new(&pid(&cluster, 0).await);
     browser.script(TYPE_AND_SEND, vec![json!("k"), json!("late")]).await;
-    wait_for_observed_node(&browser, "n2").await;
+    wait_for_connected_node(&browser, "n2").await;
     wait_for_outcome(&browser, "unknown", "late").await;
     cluster.send(1, Method::PUT, "keys/k", &json!({ "value": "newer" })).await;
     // Waits for the write's deadline to pass.

@@ -64,7 +64,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     let cluster = Cluster::demo(3, &["--processes", "--origins", &server.url()]).await;
     let node = cluster.url(1).trim_start_matches("http://").trim_end_matches('/').to_owned();
     let browser = Browser::start().await;
-    let asked = async || {
+    let requested_hosts = async || {
         let hosts = "return [...new Set([
             ...performance.getEntriesByType('resource').map((entry) => new URL(entry.name).host),
             ...(window.sockets ?? [])])]";
@@ -74,7 +74,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     let own = server.url().trim_start_matches("http://").trim_end_matches('/').to_owned();
     browser.open(&format!("{}#/lab", server.url())).await;
     wait_until_cached(&browser).await;
-    assert_eq!(asked().await, std::slice::from_ref(&own));
+    assert_eq!(requested_hosts().await, std::slice::from_ref(&own));
     let note = "window.sockets = []; const Plain = WebSocket;
         WebSocket = class extends Plain { constructor(url, ...rest) { super(url, ...rest); sockets.push(new URL(url).host); } }";
     browser.script(note, vec![]).await;
@@ -82,7 +82,7 @@ async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     browser
         .text("[data-testid=live] [data-testid=status-chip]", |text| text == "Healthy · 3 nodes in sync")
         .await;
-    let mut hosts = asked().await;
+    let mut hosts = requested_hosts().await;
     hosts.retain(|host| *host != own);
     assert_eq!(hosts, [node]);
     browser.click("[data-testid=live-tab-nodes]").await;

@@ -183,9 +183,9 @@ pub enum Dragged {
 }
 
 /// Reports file drags and drops until the returned listeners are dropped.
-pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
-    let told = Rc::new(RefCell::new(told));
-    let (over, away) = (Rc::clone(&told), Rc::clone(&told));
+pub fn on_drop(on_drag: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
+    let on_drag = Rc::new(RefCell::new(on_drag));
+    let (over, away) = (Rc::clone(&on_drag), Rc::clone(&on_drag));
     [
         Listener::new(&window(), "dragover", move |event| {
             if files_of(&event).is_some() {
@@ -205,7 +205,7 @@ pub fn on_drop(told: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
             let Some(transfer) = files_of(&event) else { return };
             event.prevent_default();
             let file = transfer.files().and_then(|files| files.get(0));
-            (told.borrow_mut())(file.map_or(Dragged::Away, Dragged::Dropped));
+            (on_drag.borrow_mut())(file.map_or(Dragged::Away, Dragged::Dropped));
         }),
     ]
 }

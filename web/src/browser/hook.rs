@@ -25,9 +25,9 @@ struct Pending {
 }
 
 impl Hook {
-    /// Installs `window.rumormill.traceHash`. Each call from JavaScript invokes `asked` with a request ID and
+    /// Installs `window.rumormill.traceHash`. Each call from JavaScript invokes `on_request` with a request ID and
     /// the scenario name.
-    pub fn new(asked: impl Fn(u32, String) + 'static) -> Self {
+    pub fn new(on_request: impl Fn(u32, String) + 'static) -> Self {
         let pending = Rc::new(RefCell::new(Pending::default()));
         let pending_then = Rc::clone(&pending);
         let closure = Closure::<dyn FnMut(JsValue) -> Promise>::new(move |name: JsValue| {
@@ -38,7 +38,7 @@ impl Hook {
                 id = pending.last;
                 pending.promises.insert(id, (resolve, reject));
             });
-            asked(id, name.as_string().unwrap_or_default());
+            on_request(id, name.as_string().unwrap_or_default());
             promise
         });
         let object = Object::new();

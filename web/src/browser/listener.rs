@@ -13,10 +13,14 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Calls `heard` for each event of type `kind`. The listener is not passive, so it can prevent the
+    /// Calls `on_event` for each event of type `kind`. The listener is not passive, so it can prevent the
     /// default action.
-    pub(super) fn new(target: &EventTarget, kind: &'static str, heard: impl FnMut(Event) + 'static) -> Self {
-        let closure = Closure::new(heard);
+    pub(super) fn new(
+        target: &EventTarget,
+        kind: &'static str,
+        on_event: impl FnMut(Event) + 'static,
+    ) -> Self {
+        let closure = Closure::new(on_event);
         let options = AddEventListenerOptions::new();
         options.set_passive(false);
         target

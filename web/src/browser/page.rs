@@ -353,15 +353,15 @@ pub struct Tabs {
 }
 
 impl Tabs {
-    /// Opens the cross-tab broadcast channel `name`, and sends the text `said` on it, if given. Each message
+    /// Opens the cross-tab broadcast channel `name`, and sends the text `announcement` on it, if given. Each message
     /// from another tab is passed to `answer`, whose result, if any, is sent as the reply.
     pub fn new(
         name: &str,
-        said: Option<&str>,
+        announcement: Option<&str>,
         answer: impl Fn(String) -> Option<String> + 'static,
     ) -> Option<Self> {
         let channel = BroadcastChannel::new(name).ok()?;
-        let say = |channel: &BroadcastChannel, text: &str| {
+        let broadcast = |channel: &BroadcastChannel, text: &str| {
             // `post_message` fails only after the channel is closed.
             let _ = channel.post_message(&text.into());
         };
@@ -369,11 +369,11 @@ impl Tabs {
         let listener = Listener::new(&channel, "message", move |event| {
             let text = event.dyn_ref::<MessageEvent>().and_then(|event| event.data().as_string());
             if let Some(text) = text.and_then(&answer) {
-                say(&answering, &text);
+                broadcast(&answering, &text);
             }
         });
-        if let Some(said) = said {
-            say(&channel, said);
+        if let Some(announcement) = announcement {
+            broadcast(&channel, announcement);
         }
         Some(Self { channel, _listener: listener })
     }

@@ -11,7 +11,7 @@ use web_sys::{DedicatedWorkerGlobalScope, MessageEvent};
 /// Panics outside a dedicated worker, or if the first message is not a valid job.
 pub fn begin(start: impl FnOnce(Job) + 'static) {
     let mut start = Some(start);
-    hear(move |bytes| {
+    listen(move |bytes| {
         let job = Job::from_message(&bytes).expect("the first message specifies the worker's job");
         // `start` installs the message listener for the job, which replaces this closure.
         start.take().expect("the start handler runs only once")(job);
@@ -24,17 +24,17 @@ pub fn begin(start: impl FnOnce(Job) + 'static) {
 /// # Panics
 /// Panics outside a dedicated worker.
 pub fn serve(mut handle: impl FnMut(Vec<u8>) -> Vec<u8> + 'static) {
-    hear(move |bytes| post(&handle(bytes)));
+    listen(move |bytes| post(&handle(bytes)));
 }
 
-/// Passes all further messages to `heard`.
+/// Passes all further messages to `on_message`.
 ///
 /// # Panics
 /// Panics outside a dedicated worker.
-pub fn hear(mut heard: impl FnMut(Vec<u8>) + 'static) {
+pub fn listen(mut on_message: impl FnMut(Vec<u8>) + 'static) {
     let listener = Closure::<dyn FnMut(MessageEvent)>::new(move |event: MessageEvent| {
         if let Ok(bytes) = event.data().dyn_into::<Uint8Array>() {
-            heard(bytes.to_vec());
+            on_message(bytes.to_vec());
         }
     });
     scope().set_onmessage(Some(listener.as_ref().unchecked_ref()));

@@ -31,7 +31,7 @@ pub struct Socket {
 }
 
 impl Socket {
-    /// Connects using `subprotocol` and passes events to `heard`. The credentials in `shown` are sent as
+    /// Connects using `subprotocol` and passes events to `on_event`. The credentials in `credentials` are sent as
     /// extra subprotocols, because browsers cannot set WebSocket headers.
     ///
     /// # Errors
@@ -39,14 +39,17 @@ impl Socket {
     pub fn open(
         url: &str,
         subprotocol: &str,
-        shown: &[String],
-        heard: impl Fn(SocketEvent) + Clone + 'static,
+        credentials: &[String],
+        on_event: impl Fn(SocketEvent) + Clone + 'static,
     ) -> Result<Self, String> {
-        let offered: js_sys::Array =
-            [subprotocol].into_iter().chain(shown.iter().map(String::as_str)).map(JsValue::from).collect();
-        let socket = WebSocket::new_with_str_sequence(url, &offered).map_err(words)?;
+        let offered: js_sys::Array = [subprotocol]
+            .into_iter()
+            .chain(credentials.iter().map(String::as_str))
+            .map(JsValue::from)
+            .collect();
+        let socket = WebSocket::new_with_str_sequence(url, &offered).map_err(error_message)?;
         socket.set_binary_type(BinaryType::Arraybuffer);
-        let (on_open, on_message, on_close) = (heard.clone(), heard.clone(), heard);
+        let (on_open, on_message, on_close) = (on_event.clone(), on_event.clone(), on_event);
         let listeners = [
             Listener::new(&socket, "open", move |_| on_open(SocketEvent::Opened)),
             Listener::new(&socket, "message", move |event| {
@@ -97,7 +100,7 @@ impl Drop for Socket {
     }
 }
 
-fn words(error: JsValue) -> String {
+fn error_message(error: JsValue) -> String {
     let message = error.dyn_ref::<js_sys::Error>().map(|error| String::from(error.message()));
     // wasm-bindgen does not treat a `DOMException` as an `Error`, although it has a message.
     let message = message.or_else(|| js_sys::Reflect::get(&error, &"message".into()).ok()?.as_string());

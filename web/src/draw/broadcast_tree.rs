@@ -78,8 +78,8 @@ mod tests {
     #[test]
     fn range_broadcast_reaches_each_other_node_once() {
         let ranges = BroadcastTree::FromFirst { links_max: 8 };
-        let told: Vec<u32> = ranges.edges(120).into_iter().map(|(_, node)| node).collect();
-        assert_eq!(told, (1..120).collect::<Vec<_>>());
+        let receivers: Vec<u32> = ranges.edges(120).into_iter().map(|(_, node)| node).collect();
+        assert_eq!(receivers, (1..120).collect::<Vec<_>>());
         let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, true);
         assert_eq!(tree.map(|tree| tree.edges(120).len()), Some(238), "two children each, with cycles");
     }

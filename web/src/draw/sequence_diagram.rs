@@ -275,11 +275,11 @@ impl Diagram {
                 }
             }
         }
-        let [up, fresh, untold, down, gone] = lines;
+        let [up, fresh, unknown, down, gone] = lines;
         vec![
             layer(Color::Focus, 0.08, Ink::Fill, Shapes::Boxes(chosen)),
             layer(Color::Alive, 0.55, Ink::Stroke(1.25), Shapes::Lines(up)),
-            layer(Color::Alive, 0.5, Ink::Dashed(1.25), Shapes::Lines(untold)),
+            layer(Color::Alive, 0.5, Ink::Dashed(1.25), Shapes::Lines(unknown)),
             layer(Color::Down, 0.6, Ink::Dashed(1.25), Shapes::Lines(down)),
             layer(Color::Left, 0.6, Ink::Dashed(1.0), Shapes::Lines(gone)),
             layer(Color::Fresh, 1.0, Ink::Stroke(2.5), Shapes::Lines(fresh)),

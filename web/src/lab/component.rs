@@ -116,7 +116,7 @@ pub struct Lab {
     pub(super) lacks_text: bool,
     /// The number of commands sent to the worker that it has not responded to yet.
     pub(super) waiting: u32,
-    pub(super) asked_us: u64,
+    pub(super) requested_us: u64,
     pub(super) failed: Option<String>,
     /// The share dialog's state, while it is open.
     pub(super) sharing: Option<Sharing>,
@@ -158,7 +158,7 @@ impl Component for Lab {
         view.keys = page::single_keys();
         let view = Rc::new(RefCell::new(view));
         let still = ctx.link().callback(Msg::Still);
-        let asked = ctx.link().callback(|(id, name)| Msg::TraceHash(id, name));
+        let on_hash_request = ctx.link().callback(|(id, name)| Msg::TraceHash(id, name));
         let mut lab = Self {
             frame: Frame::default(),
             pace: Pace::default(),
@@ -167,7 +167,7 @@ impl Component for Lab {
             background: None,
             lacks_text: false,
             waiting: 0,
-            asked_us: 0,
+            requested_us: 0,
             failed: None,
             sharing: None,
             still: page::matches(page::REDUCED_MOTION),
@@ -180,7 +180,7 @@ impl Component for Lab {
             revision: 0,
             query: AttrValue::default(),
             url_view_kind: ViewKind::default(),
-            hook: (!is_replay).then(|| Hook::new(move |id, name| asked.emit((id, name)))),
+            hook: (!is_replay).then(|| Hook::new(move |id, name| on_hash_request.emit((id, name)))),
             render_started_ms: Cell::new(now_ms()),
             frames: None,
             rests: None,
@@ -512,7 +512,7 @@ impl Lab {
     pub(super) fn seek(&mut self) -> bool {
         let seek = self.view.borrow_mut().take_seek();
         let Some(seek) = seek else { return false };
-        self.asked_us = 0;
+        self.requested_us = 0;
         self.send(vec![seek]);
         true
     }

@@ -62,7 +62,7 @@ impl Lab {
             None => self.pace.take(view.now_us)?,
         };
         let text = self.pace.wants_text(at_ms);
-        self.asked_us = to_us.saturating_sub(view.now_us);
+        self.requested_us = to_us.saturating_sub(view.now_us);
         let look = if text { view.look() } else { view.frame_options() };
         Some(Command::Advance { to_us, look })
     }
@@ -120,9 +120,9 @@ impl Lab {
         if frame.run != view.run {
             return false;
         }
-        if self.asked_us > 0 && view.playing {
+        if self.requested_us > 0 && view.playing {
             let passed_us = frame.now_us.saturating_sub(view.now_us);
-            self.pace.note_reached((passed_us as f64 / self.asked_us as f64).min(1.0));
+            self.pace.note_reached((passed_us as f64 / self.requested_us as f64).min(1.0));
         }
         self.meter.tick(f64::from(frame.took_us) / 1_000.0);
         let was = (view.spread.up, view.spread.has_cuts(), view.run);

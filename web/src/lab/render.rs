@@ -416,7 +416,7 @@ mod tests {
             since_us: Some(500_000),
             informed: 74,
             up: 100,
-            owed: true,
+            pending: true,
             repairs: true,
             ..Spread::default()
         };

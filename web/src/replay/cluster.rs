@@ -156,12 +156,12 @@ impl Cluster {
     /// Returns the number of members that node `who` considers active.
     pub(super) fn active(&self, who: u32) -> u32 {
         let node = &self.nodes[who as usize];
-        let untold = if node.knows_all {
+        let unknown = if node.knows_all {
             self.nodes.len() - node.beliefs.len()
         } else {
             usize::from(!node.beliefs.contains_key(&who))
         };
-        node.recorded_active + untold as u32
+        node.recorded_active + unknown as u32
     }
 
     /// Returns, for each node, how many running nodes are recorded as suspecting it.

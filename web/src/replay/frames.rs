@@ -74,8 +74,8 @@ impl Recording {
     /// Returns the write that the user selected in `look`, or else the latest write.
     fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
         let writes = self.writes();
-        let asked = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
-        asked.or_else(|| writes.last())
+        let requested = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
+        requested.or_else(|| writes.last())
     }
 
     /// Returns the messages that may have been in flight during the `while_us` microseconds before the
@@ -126,7 +126,7 @@ impl Recording {
             // A recording does not say whether the nodes' stores are equal, so the cluster counts as
             // converged if all running nodes have every recent write.
             converged: self.writes().iter().all(|write| self.informed(write) == up),
-            owed: false,
+            pending: false,
             repairs: true,
             cut: cluster.is_parted(),
             paths_cut: cluster.paths_cut(),
@@ -149,7 +149,7 @@ impl Recording {
             writes: self.writes().iter().rev().map(|write| line(self, write)).collect(),
             shown: self.shown(look),
             suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
-            message: look.message.and_then(|asked| self.message(asked)).map(Box::new),
+            message: look.message.and_then(|requested| self.message(requested)).map(Box::new),
         }
     }
 
@@ -286,9 +286,9 @@ impl Recording {
             linked: now.links.contains_key(&of),
             silent_us: None,
         };
-        let told = || (0..).zip(&beliefs).filter_map(|(of, status)| Some((of, (*status)?)));
-        let unwell = told().filter(|(_, status)| *status != Status::Alive);
-        let well = told().filter(|(_, status)| *status == Status::Alive);
+        let known = || (0..).zip(&beliefs).filter_map(|(of, status)| Some((of, (*status)?)));
+        let unwell = known().filter(|(_, status)| *status != Status::Alive);
+        let well = known().filter(|(_, status)| *status == Status::Alive);
         let entry = |(key, (at_us, kind, from)): (&rumormill_core::store::Key, &(u64, Kind, Option<u32>))| {
             EntryLine {
                 key: key.as_str().to_owned(),
@@ -308,7 +308,7 @@ impl Recording {
             limiter: LimiterConfig::Unlimited,
             tokens: None,
             throttled: now.throttled,
-            owed: 0,
+            pending: 0,
             linked: now.links.keys().copied().collect(),
             rounds: now.rounds,
             timers: None,
@@ -317,9 +317,9 @@ impl Recording {
         }
     }
 
-    fn message(&self, asked: MessageRef) -> Option<MessageLine> {
+    fn message(&self, requested: MessageRef) -> Option<MessageLine> {
         let sent = &self.ways.ways[..self.ways.ways.partition_point(|way| way.sent_us <= self.now_us)];
-        let id = match asked {
+        let id = match requested {
             MessageRef::Id(id) => id as usize,
             MessageRef::Number(from, number) => {
                 sent.iter().rposition(|way| (way.from, way.number) == (from, number))?

@@ -14,7 +14,7 @@ pub fn recorded_details(inside: &NodeInternals, members: Html) -> Html {
                 if inside.entries.is_empty() {
                     <p class="field-hint">{ "No key changes are recorded on this node yet." }</p>
                 } else {
-                    <Table caption="Keys that changed on this node" testid="told-keys"
+                    <Table caption="Keys that changed on this node" testid="changed-keys"
                         columns={vec![Column::text("Key"), Column::text("Last changed"), Column::text("From")]}>
                         { for inside.entries.iter().map(key_row) }
                     </Table>

@@ -338,18 +338,18 @@ fn state_is_independent_of_seek_order() {
 fn seeking_back_discards_and_resends_events() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
-    let told = |recording: &mut Recording| {
+    let summary = |recording: &mut Recording| {
         let frame = recording.frame(&look(ViewRequest::Nothing));
         let lines = frame.text.expect("the data was requested").lines;
         (frame.turned_us, lines.len(), lines.last().map(|line| line.at_us))
     };
     recording.seek(1_600_000);
-    let (turned_us, count, last_us) = told(&mut recording);
+    let (turned_us, count, last_us) = summary(&mut recording);
     assert!(turned_us.is_none() && count > 50 && last_us.is_some_and(|us| us <= 1_600_000));
     recording.seek(600_000);
-    assert_eq!(told(&mut recording).0, Some(599_999));
+    assert_eq!(summary(&mut recording).0, Some(599_999));
     recording.seek(1_600_000);
-    assert_eq!(told(&mut recording).2, last_us, "again");
+    assert_eq!(summary(&mut recording).2, last_us, "again");
     recording.seek(0);
     recording.step_back();
     assert_eq!(recording.now_us, 0, "there is nothing before the first record");

@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn cost_counts_bytes_from_write_to_completion() {
         let mut run = Progress::default();
-        let spread = Spread { since_us: Some(500), informed: 4, up: 10, owed: true, ..Spread::default() };
+        let spread = Spread { since_us: Some(500), informed: 4, up: 10, pending: true, ..Spread::default() };
         run.take(frame(vec![sample(400, 0, 90), sample(500, 0, 100), sample(500, 1, 130)], spread), 0);
         assert!(!run.is_complete());
         let complete = Spread { informed: 10, complete_us: Some(800), ..spread };

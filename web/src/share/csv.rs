@@ -126,8 +126,8 @@ mod tests {
         let unknown = MemberRow { address: None, peers: None, report_age_ms: None, ..row.clone() };
         let table = table(MEMBER_FIELDS, &[row, unknown]);
         let lines: Vec<&str> = table.lines().skip(1).collect();
-        let told = "n1,alive,\"ws://n1/a,\"\"b\"\"\",3,true,,2 writes behind,4,5,70,0.2.0,,,";
-        assert_eq!(lines, [told, "n1,alive,,3,true,,2 writes behind,,,,0.2.0,,,"]);
+        let complete = "n1,alive,\"ws://n1/a,\"\"b\"\"\",3,true,,2 writes behind,4,5,70,0.2.0,,,";
+        assert_eq!(lines, [complete, "n1,alive,,3,true,,2 writes behind,,,,0.2.0,,,"]);
         let rates = Rates { sent_messages: 1.5, tokens: Some(256.0), ..Rates::default() };
         let table = traffic([Some(rates), None].into_iter(), 100);
         let lines: Vec<&str> = table.lines().skip(1).collect();

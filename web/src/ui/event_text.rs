@@ -88,7 +88,7 @@ const LEARNED_US: u64 = 1_000_000;
 pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
     // Tracks the events that later ones can be merged into. The key is an event's text without the node name.
     // The value is the time of its latest occurrence, the number of repeats, and its index in `kept`.
-    let mut told: Map<&str, (u64, u32, usize)> = Map::new();
+    let mut listed: Map<&str, (u64, u32, usize)> = Map::new();
     let mut kept: Vec<(&Line, u32)> = Vec::new();
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
@@ -96,21 +96,21 @@ pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<
         if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
             // This event is a new write to `key`. Forget the "received" events of earlier writes to that key,
             // so that the new write's "received" events are not merged into them.
-            told.retain(|done, _| !done.ends_with(key));
+            listed.retain(|done, _| !done.ends_with(key));
         }
         let node = line.node.as_ref().filter(|_| is_common);
         let done = node.and_then(|node| line.text.strip_prefix(node.as_str()));
         // Remove the sender's name before comparing texts, because nodes receive the same write from
         // different peers.
         let done = done.map(|done| done.split(" from ").next().unwrap_or(done));
-        match done.and_then(|done| told.get_mut(&done)) {
+        match done.and_then(|done| listed.get_mut(&done)) {
             Some((last_us, others, at)) if line.at_us <= last_us.saturating_add(together_us) => {
                 (*last_us, *others) = (line.at_us, *others + 1);
                 kept[*at].1 = *others;
             }
             _ => {
                 if let Some(done) = done {
-                    told.insert(done, (line.at_us, 0, kept.len()));
+                    listed.insert(done, (line.at_us, 0, kept.len()));
                 }
                 kept.push((line, 0));
             }
@@ -480,8 +480,8 @@ mod tests {
         };
         let (wrote, learned) = ("write request: set “k”", "received an update to “k” from n2");
         let lines: Vec<_> = (0..).zip([wrote, learned, learned, wrote, learned]).map(line).collect();
-        let told: Vec<_> = gathered(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
-        assert_eq!(told, [4, 3, 1, 0]);
+        let listed: Vec<_> = gathered(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
+        assert_eq!(listed, [4, 3, 1, 0]);
     }
 
     #[test]
@@ -502,7 +502,7 @@ mod tests {
             line(4, "n5", "misses n4 from n3"),
             line(20, "n1", "misses n4"),
         ];
-        let told: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
-        assert_eq!(told, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 similar"]);
+        let listed: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
+        assert_eq!(listed, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 similar"]);
     }
 }

@@ -109,7 +109,7 @@ async fn simulator_trace_plays_in_every_view() {
     browser.text(STATUS, |text| text == "11 of 11 have the write, 1 not running").await;
     focus(&browser, "ring").await;
     press(&browser, RIGHT).await;
-    browser.text(&by_testid("told-keys"), |text| text.contains("color")).await;
+    browser.text(&by_testid("changed-keys"), |text| text.contains("color")).await;
     press(&browser, "k").await;
     browser.text(&by_testid("refused"), |text| text.contains("Recordings are read-only")).await;
     click(&browser, "refused-close").await;
@@ -257,8 +257,8 @@ async fn invalid_file_is_rejected_and_current_recording_is_kept() {
         ("later.jsonl", "{\"rumormill_trace\":9,\"of\":\"later\"}", "version 9"),
     ] {
         drop_file(&browser, name, text).await;
-        let said = browser.text(&in_replay("not-opened"), |said| said.contains(name)).await;
-        assert!(said.contains(part), "{name}: {said}");
+        let error = browser.text(&in_replay("not-opened"), |error| error.contains(name)).await;
+        assert!(error.contains(part), "{name}: {error}");
         browser.text(&in_replay("source-facts"), |text| text.contains("damaged.jsonl")).await;
     }
     click(&browser, "place-lab").await;

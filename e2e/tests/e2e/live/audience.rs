@@ -21,7 +21,7 @@ async fn phone_receives_rumor_and_its_token_grants_nothing_else() {
     browser.text("[data-testid=room]", |text| text.contains("You started")).await;
 
     open_second_tab(&browser).await;
-    wait_for_element(&browser, "[data-testid=room].has-heard").await;
+    wait_for_element(&browser, "[data-testid=room].has-update").await;
     browser
         .text("[data-testid=room]", |text| text.contains("Received from n") && text.contains("rumors = 1"))
         .await;

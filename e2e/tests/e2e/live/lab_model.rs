@@ -28,13 +28,13 @@ async fn live_cluster_opens_in_the_lab_as_a_model() {
     .await;
     open_tab(&browser, "topology").await;
     click(&browser, "live-lab-copy").await;
-    let words = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
-    assert!(words.starts_with("This is a model, not a prediction."), "{words}");
+    let note = browser.text("[data-testid=lab-model]", |text| text.contains("cluster rumormill")).await;
+    assert!(note.starts_with("This is a model, not a prediction."), "{note}");
     assert!(
-        words.contains("4 nodes (1 down, simulated as a crash at the start)")
-            && words.contains("2 entries")
-            && words.contains("round trips"),
-        "{words}"
+        note.contains("4 nodes (1 down, simulated as a crash at the start)")
+            && note.contains("2 entries")
+            && note.contains("round trips"),
+        "{note}"
     );
     let facts = browser
         .text("[data-testid=lab] [data-testid=source-facts]", |facts| {

@@ -31,11 +31,11 @@ async fn wait_for_status(cluster: &Cluster, node: u16, name: &str, status: &str)
 }
 
 /// Runs a `rumormill` command against a node and returns its output.
-fn rumormill(cluster: &Cluster, node: u16, words: &[&str]) -> String {
+fn rumormill(cluster: &Cluster, node: u16, arguments: &[&str]) -> String {
     let url = cluster.url(node);
-    let output = settings::node_binary().args(words).args(["--insecure", "--url", &url]).output();
+    let output = settings::node_binary().args(arguments).args(["--insecure", "--url", &url]).output();
     let output = output.expect("failed to run the binary");
-    assert!(output.status.success(), "{words:?}: {output:?}");
+    assert!(output.status.success(), "{arguments:?}: {output:?}");
     String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 

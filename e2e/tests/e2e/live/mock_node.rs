@@ -49,7 +49,7 @@ pub(super) struct Behaviour {
     /// Advance of the mock's clock per update, in microseconds.
     pub(super) step_us: u64,
     /// The reason with which every write is rejected.
-    pub(super) refuses: Option<&'static str>,
+    pub(super) rejection: Option<&'static str>,
     /// Whether to omit the browser client credential, as a node does for the `read` role.
     pub(super) is_read_only: bool,
     /// A frame that is sent after the snapshot, in place of all updates.
@@ -59,12 +59,12 @@ pub(super) struct Behaviour {
 impl Default for Behaviour {
     fn default() -> Self {
         Self {
-            cluster: "fake",
+            cluster: "mock",
             every: Duration::from_millis(500),
             records: 0,
             dropped: 0,
             step_us: 500_000,
-            refuses: None,
+            rejection: None,
             is_read_only: false,
             frame: None,
         }
@@ -73,13 +73,13 @@ impl Default for Behaviour {
 
 /// A mock node. Dropping it closes its listener and all connections.
 #[derive(Debug)]
-pub(super) struct Fake {
+pub(super) struct MockNode {
     address: SocketAddr,
     updates_sent: Arc<AtomicU64>,
     task: JoinHandle<()>,
 }
 
-impl Fake {
+impl MockNode {
     /// Starts a mock on a free port.
     pub(super) async fn start(behaviour: Behaviour) -> Self {
         Self::start_at("127.0.0.1:0".parse().expect("a valid address"), behaviour).await
@@ -110,7 +110,7 @@ impl Fake {
     }
 }
 
-impl Drop for Fake {
+impl Drop for MockNode {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -138,7 +138,7 @@ async fn send_updates(
     let clock_us = || FIRST_SECOND * 1_000_000 + updates_sent.load(Ordering::Relaxed) * behaviour.step_us;
     let at_us = clock_us();
     let (status, members) =
-        (Box::new(figures(&behaviour, 0)), vec![member("fake", true), member("other", false)]);
+        (Box::new(figures(&behaviour, 0)), vec![member("mock", true), member("other", false)]);
     let badge = (!behaviour.is_read_only).then(|| "tab.proof".to_owned());
     let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge };
     socket.send(text(&snapshot)).await?;
@@ -157,7 +157,7 @@ async fn send_updates(
                 let at_us = clock_us() + behaviour.step_us;
                 let status = Box::new(figures(&behaviour, count));
                 // A change between the two clicks of a delete would disable the confirmation.
-                let entries = if count % 5 == 0 && behaviour.refuses.is_none() { vec![entry(count)] } else { Vec::new() };
+                let entries = if count % 5 == 0 && behaviour.rejection.is_none() { vec![entry(count)] } else { Vec::new() };
                 let update = ServerMessage::Update { at_us, status, members: Vec::new(), entries, gone: Vec::new() };
                 socket.feed(text(&update)).await?;
                 if behaviour.records > 0 {
@@ -167,10 +167,10 @@ async fn send_updates(
                 socket.flush().await?;
                 updates_sent.fetch_add(1, Ordering::Relaxed);
             }
-            heard = socket.next() => match heard {
-                Some(Ok(Message::Text(asked))) => {
-                    let Ok(Request { id, .. }) = serde_json::from_str(&asked) else { continue };
-                    let why = behaviour.refuses.unwrap_or("this node shows nothing");
+            received = socket.next() => match received {
+                Some(Ok(Message::Text(request))) => {
+                    let Ok(Request { id, .. }) = serde_json::from_str(&request) else { continue };
+                    let why = behaviour.rejection.unwrap_or("the mock node has no data");
                     socket.send(text(&ServerMessage::Answer { id, reply: Reply::Refused(why.to_owned()) })).await?;
                 }
                 Some(Ok(_)) => {}
@@ -193,7 +193,7 @@ fn figures(behaviour: &Behaviour, count: u64) -> StatusView {
         Totals { rounds: count, sent_messages: 7 * count, sent_bytes: 300 * count, ..Totals::default() };
     StatusView {
         disk: None,
-        node: id("fake"),
+        node: id("mock"),
         cluster: behaviour.cluster.to_owned(),
         generation: Generation(1),
         incarnation: Incarnation(1),
@@ -239,7 +239,7 @@ fn entry(count: u64) -> EntryView {
         key: "kept".to_owned(),
         kind: Kind::Register,
         value: count.into(),
-        author: Some(id("fake")),
+        author: Some(id("mock")),
         stamp_us: Some(1),
         expires_us: None,
         version: String::new(),
@@ -253,7 +253,7 @@ fn record(at_us: u64, number: u64) -> TraceRecord {
     };
     TraceRecord {
         at: Instant::from_micros(at_us + number),
-        node: Some(id("fake")),
+        node: Some(id("mock")),
         event: TraceEvent::Node(event),
     }
 }

@@ -1,8 +1,8 @@
 //! The tabs and their URLs, and the first screen of an empty cluster.
 
 use super::page::{
-    address, cluster_and_page, open_tab, texts, wait_for_all_nodes, wait_for_count, wait_for_element,
-    wait_for_members, wait_for_observed_node, wait_for_script, wait_for_tab, wait_for_text,
+    address, cluster_and_page, open_tab, texts, wait_for_all_nodes, wait_for_connected_node, wait_for_count,
+    wait_for_element, wait_for_members, wait_for_script, wait_for_tab, wait_for_text,
 };
 use crate::lab::page::{TAB, by_testid, click, focused, press};
 use rumormill_e2e::{Browser, Cluster, Server, free_address};
@@ -24,7 +24,7 @@ async fn tabs_have_urls_and_released_links_open() {
         Server::node(&free_address(), &["--insecure", "--name", "n10", "--join", &cluster.url(0)]).await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     let base = format!("#/live?node={}", address(&cluster, 0));
 
     for (tab, title) in &TABS[1..] {

@@ -30,7 +30,7 @@ pub(super) async fn cluster_and_page(nodes: u16) -> (Cluster, Browser) {
     let cluster = Cluster::demo(nodes, &QUICK).await;
     let browser = Browser::start().await;
     browser.open(&cluster.url(0)).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     (cluster, browser)
 }
 
@@ -40,11 +40,11 @@ pub(super) async fn cluster_page(nodes: u16) -> (Cluster, FileServer, Browser) {
     let cluster = quick_cluster(nodes, &server.url()).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/live?node={}", server.url(), address(&cluster, 0))).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     (cluster, server, browser)
 }
 
-pub(super) async fn wait_for_observed_node(browser: &Browser, node: &str) {
+pub(super) async fn wait_for_connected_node(browser: &Browser, node: &str) {
     wait_for_element(browser, &format!("[data-testid=live][data-state=live][data-node='{node}']")).await;
 }
 
@@ -56,13 +56,13 @@ pub(super) async fn wait_for_node_selector(browser: &Browser, wanted: &str) {
 }
 
 /// Connects to a member through the node selector.
-pub(super) async fn observe_node(browser: &Browser, node: &str) {
+pub(super) async fn select_node(browser: &Browser, node: &str) {
     let css = format!("[data-testid=live-node] option[value={node}]");
     until(&format!("{node} to be offered"), LIMIT, async || {
         browser.client().find(Locator::Css(&css)).await.ok()?.click().await.ok()
     })
     .await;
-    wait_for_observed_node(browser, node).await;
+    wait_for_connected_node(browser, node).await;
 }
 
 /// Waits for a connection state: `idle`, `connecting`, `sign-in`, `live` or `waiting`.

@@ -2,10 +2,10 @@
 //! frozen tab, blocked storage and long sessions. The page must report the problem, keep its data and
 //! continue to work.
 
-use super::mock_node::{Behaviour, FIRST_SECOND, Fake};
+use super::mock_node::{Behaviour, FIRST_SECOND, MockNode};
 use super::page::{
     LIMIT, choose, confirm, connect_to, count, fill, open_tab, select_key, show_address, submit_write, texts,
-    wait_for_element, wait_for_observed_node, wait_for_outcome, wait_for_state, wait_for_text,
+    wait_for_connected_node, wait_for_element, wait_for_outcome, wait_for_state, wait_for_text,
     wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
@@ -33,11 +33,11 @@ const WATCH_MEMORY: &str = "window.memories = [];
         };
     }";
 
-async fn page_of(fake: &Fake) -> (FileServer, Browser) {
+async fn page_of(mock: &MockNode) -> (FileServer, Browser) {
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
-    browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
-    wait_for_observed_node(&browser, "fake").await;
+    browser.open(&format!("{}#/live?node={}", server.url(), mock.address())).await;
+    wait_for_connected_node(&browser, "mock").await;
     (server, browser)
 }
 
@@ -51,9 +51,9 @@ async fn show_events(browser: &Browser) {
     wait_for_text(browser, "live-event-table", &["Connection opened"]).await;
 }
 
-async fn until_updates_sent(fake: &Fake, times: u64, limit: Duration) {
+async fn until_updates_sent(mock: &MockNode, times: u64, limit: Duration) {
     until(&format!("the node to send {times} updates"), limit, async || {
-        (fake.updates_sent() >= times).then_some(())
+        (mock.updates_sent() >= times).then_some(())
     })
     .await;
 }
@@ -63,14 +63,14 @@ async fn until_updates_sent(fake: &Fake, times: u64, limit: Duration) {
 async fn event_flood_is_sampled_and_page_stays_responsive() {
     let behaviour =
         Behaviour { every: Duration::from_millis(50), records: 500, dropped: 25, ..Behaviour::default() };
-    let fake = Fake::start(Behaviour { step_us: 50_000, ..behaviour }).await;
-    let (_server, browser) = page_of(&fake).await;
+    let mock = MockNode::start(Behaviour { step_us: 50_000, ..behaviour }).await;
+    let (_server, browser) = page_of(&mock).await;
     let frames = "window.frames_ms = []; let last = performance.now();
-        const tell = (now) => { window.frames_ms.push(now - last); last = now; requestAnimationFrame(tell); };
-        requestAnimationFrame(tell);";
+        const onFrame = (now) => { window.frames_ms.push(now - last); last = now; requestAnimationFrame(onFrame); };
+        requestAnimationFrame(onFrame);";
     browser.script(frames, vec![]).await;
-    let before = fake.updates_sent();
-    until_updates_sent(&fake, before + 60, LIMIT).await;
+    let before = mock.updates_sent();
+    until_updates_sent(&mock, before + 60, LIMIT).await;
     show_events(&browser).await;
     wait_for_text(&browser, "live-events-dropped", &["The node dropped"]).await;
     let spans = browser.script("return window.frames_ms.sort((a, b) => a - b)", vec![]).await;
@@ -86,7 +86,7 @@ async fn event_flood_is_sampled_and_page_stays_responsive() {
     wait_for_element(&browser, "[data-testid=live-events-pause][aria-pressed=true]").await;
     let paused = texts(&browser, EVENTS).await;
     assert!(paused.len() <= 400, "{} rows are in the page", paused.len());
-    until_updates_sent(&fake, fake.updates_sent() + 20, LIMIT).await;
+    until_updates_sent(&mock, mock.updates_sent() + 20, LIMIT).await;
     assert_eq!(texts(&browser, EVENTS).await, paused, "a paused table does not change");
     click(&browser, "live-events-pause").await;
     until("new events", LIMIT, async || (texts(&browser, EVENTS).await != paused).then_some(())).await;
@@ -110,10 +110,10 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
         (Message::text("{\"telepathy\": {}}"), "unknown variant `telepathy`"),
         (Message::binary(vec![0xff, 0x00, 0x80]), "a binary frame"),
     ];
-    for (frame, words) in cases {
-        let fake = Fake::start(Behaviour { frame: Some(frame), ..Behaviour::default() }).await;
-        connect_to(&browser, &fake.address().to_string()).await;
-        let parts = ["Incompatible version", words, &fake.address().to_string(), "own dashboard"];
+    for (frame, part) in cases {
+        let mock = MockNode::start(Behaviour { frame: Some(frame), ..Behaviour::default() }).await;
+        connect_to(&browser, &mock.address().to_string()).await;
+        let parts = ["Incompatible version", part, &mock.address().to_string(), "own dashboard"];
         wait_for_text(&browser, "live-failure", &parts).await;
         wait_for_state(&browser, "waiting").await;
         open_tab(&browser, "keys").await;
@@ -126,7 +126,7 @@ async fn invalid_frames_are_reported_and_data_is_kept() {
 
 #[tokio::test]
 async fn different_cluster_at_same_address_is_reported() {
-    let first = Fake::start(Behaviour { cluster: "before", ..Behaviour::default() }).await;
+    let first = MockNode::start(Behaviour { cluster: "before", ..Behaviour::default() }).await;
     let (_server, browser) = page_of(&first).await;
     browser.text("[data-testid=source-facts]", |facts| facts.contains("before")).await;
     let address = first.address();
@@ -136,7 +136,7 @@ async fn different_cluster_at_same_address_is_reported() {
         // The old connections may keep the port in use briefly.
         let free = std::net::TcpListener::bind(address).is_ok();
         if free {
-            Some(Fake::start_at(address, Behaviour { cluster: "after", ..Behaviour::default() }).await)
+            Some(MockNode::start_at(address, Behaviour { cluster: "after", ..Behaviour::default() }).await)
         } else {
             None
         }
@@ -155,8 +155,8 @@ async fn different_cluster_at_same_address_is_reported() {
 
 #[tokio::test]
 async fn read_only_role_disables_writes() {
-    let fake = Fake::start(Behaviour { is_read_only: true, ..Behaviour::default() }).await;
-    let (_server, browser) = page_of(&fake).await;
+    let mock = MockNode::start(Behaviour { is_read_only: true, ..Behaviour::default() }).await;
+    let (_server, browser) = page_of(&mock).await;
     open_tab(&browser, "keys").await;
     select_key(&browser, "kept").await;
     browser.text("#live-write-help", |text| text.contains("needs the role write")).await;
@@ -169,8 +169,8 @@ async fn read_only_role_disables_writes() {
 #[tokio::test]
 async fn rejected_write_shows_reason_and_keeps_input() {
     let why = "403: this token may read, not write";
-    let fake = Fake::start(Behaviour { refuses: Some(why), ..Behaviour::default() }).await;
-    let (_server, browser) = page_of(&fake).await;
+    let mock = MockNode::start(Behaviour { rejection: Some(why), ..Behaviour::default() }).await;
+    let (_server, browser) = page_of(&mock).await;
     submit_write(&browser, "register", "config/color", "teal").await;
     wait_for_outcome(&browser, "rejected", why).await;
     let typed =
@@ -194,12 +194,12 @@ async fn rejected_write_shows_reason_and_keeps_input() {
 #[tokio::test]
 async fn frozen_tab_catches_up_after_ten_minutes() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
-    let fake = Fake::start(behaviour).await;
-    let (_server, browser) = page_of(&fake).await;
+    let mock = MockNode::start(behaviour).await;
+    let (_server, browser) = page_of(&mock).await;
     show_events(&browser).await;
-    let before = fake.updates_sent();
+    let before = mock.updates_sent();
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" })).await;
-    until_updates_sent(&fake, before + 600, LIMIT).await;
+    until_updates_sent(&mock, before + 600, LIMIT).await;
     browser.devtools("Page.setWebLifecycleState", json!({ "state": "active" })).await;
     wait_for_state(&browser, "live").await;
     // Chromium may have closed the frozen tab's connection and logged that, in which case the page has
@@ -220,25 +220,25 @@ async fn frozen_tab_catches_up_after_ten_minutes() {
 /// A page that is served over HTTPS may open unencrypted connections only to loopback addresses.
 #[tokio::test]
 async fn https_page_explains_blocked_plain_connection() {
-    let fake = Fake::start(Behaviour::default()).await;
+    let mock = MockNode::start(Behaviour::default()).await;
     let server = FileServer::start_secure(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.devtools("Security.setIgnoreCertificateErrors", json!({ "ignore": true })).await;
     browser.open(&format!("{}#/live", server.url())).await;
     // The browser resolves this name to loopback, but treats it as a remote host.
-    fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", fake.address().port()))
+    fill(&browser, "[data-testid=live-address]", &format!("ws://node.example:{}", mock.address().port()))
         .await;
     choose(&browser, "[data-testid=live-connect]").await;
     browser.text("[data-testid=live]", |text| text.contains("mixed content")).await;
     browser.screenshot("live-mixed-content").await;
-    fill(&browser, "[data-testid=live-address]", &format!("ws://{}", fake.address())).await;
+    fill(&browser, "[data-testid=live-address]", &format!("ws://{}", mock.address())).await;
     choose(&browser, "[data-testid=live-connect]").await;
     wait_for_state(&browser, "live").await;
 }
 
 #[tokio::test]
 async fn blocked_storage_is_reported_and_page_still_works() {
-    let fake = Fake::start(Behaviour::default()).await;
+    let mock = MockNode::start(Behaviour::default()).await;
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     let deny = "for (const name of ['localStorage', 'sessionStorage']) Object.defineProperty(window, name, {
@@ -253,10 +253,10 @@ async fn blocked_storage_is_reported_and_page_still_works() {
     choose(&browser, "[data-testid=more]").await;
     choose(&browser, "[data-testid=unstored-close]").await;
     browser
-        .script("location.hash = arguments[0]", vec![json!(format!("#/live?node={}", fake.address()))])
+        .script("location.hash = arguments[0]", vec![json!(format!("#/live?node={}", mock.address()))])
         .await;
     wait_for_state(&browser, "live").await;
-    wait_for_observed_node(&browser, "fake").await;
+    wait_for_connected_node(&browser, "mock").await;
     open_tab(&browser, "keys").await;
     fill(&browser, "[data-testid=live-key]", "k").await;
     assert_eq!(count(&browser, "[data-testid=unstored]").await, 0, "the notice is shown only once");
@@ -268,18 +268,18 @@ async fn blocked_storage_is_reported_and_page_still_works() {
 #[tokio::test]
 async fn an_hour_of_a_live_view_does_not_grow() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
-    let fake = Fake::start(behaviour).await;
+    let mock = MockNode::start(behaviour).await;
     let server = FileServer::start(&settings::dist(), "/");
     let browser = Browser::start().await;
     browser.devtools("Performance.enable", json!({})).await;
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": WATCH_MEMORY })).await;
-    browser.open(&format!("{}#/live?node={}", server.url(), fake.address())).await;
-    wait_for_observed_node(&browser, "fake").await;
+    browser.open(&format!("{}#/live?node={}", server.url(), mock.address())).await;
+    wait_for_connected_node(&browser, "mock").await;
     show_events(&browser).await;
     let mut taken = Vec::new();
     // The page's traffic history is full after ten minutes, so the baseline is taken later.
     for seconds in [900, 1_200, 1_800, 2_400, 3_000, 3_600] {
-        until_updates_sent(&fake, seconds, LIMIT * 3).await;
+        until_updates_sent(&mock, seconds, LIMIT * 3).await;
         let figures = at_rest(&browser).await;
         println!("after {seconds} s: {figures:?}");
         taken.push(figures);

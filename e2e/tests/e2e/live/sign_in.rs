@@ -2,10 +2,9 @@
 
 use super::member::join;
 use super::page::{
-    LIMIT, MockServer, QUICK, address, confirm, connect_to, count, fill, kill, observe_node, open_second_tab,
-    open_tab, put, select_key, set_in_page, submit_write, texts, wait_for_count, wait_for_element,
-    wait_for_member_count, wait_for_observed_node, wait_for_outcome, wait_for_state, wait_for_text,
-    wait_for_value,
+    LIMIT, MockServer, QUICK, address, confirm, connect_to, count, fill, kill, open_second_tab, open_tab,
+    put, select_key, select_node, set_in_page, submit_write, texts, wait_for_connected_node, wait_for_count,
+    wait_for_element, wait_for_member_count, wait_for_outcome, wait_for_state, wait_for_text, wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, check_wording, with_axe};
@@ -81,7 +80,7 @@ async fn static_host_signs_in_by_token_and_by_link() {
     assert!(requests.contains("GET /observe") && requests.contains("GET /api/v1/status"), "{requests}");
     assert!(!has_credential(&requests) && !requests.contains("authorization"), "{requests}");
     connect_to(&browser, &node).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
 
     sign_out(&browser).await;
     let stored = browser.script("return JSON.stringify([sessionStorage, localStorage])", vec![]).await;
@@ -93,7 +92,7 @@ async fn static_host_signs_in_by_token_and_by_link() {
     let link = shell(&link_command);
     sign_in(&browser, &link, "role admin").await;
     browser.reload().await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     sign_out(&browser).await;
 
     // Each invalid credential has its own message.
@@ -121,7 +120,7 @@ async fn static_host_signs_in_by_token_and_by_link() {
     wait_for_text(&browser, "live-address-error", &["That is a token"]).await;
     assert_url_has_no_credential(&browser).await;
     connect_to(&browser, &shell(&link_command)).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     assert_url_has_no_credential(&browser).await;
 }
 
@@ -208,7 +207,7 @@ async fn dashboard_link_for_secured_cluster_works_once() {
     assert!(link.contains("#code="), "{link}");
     let browser = Browser::start().await;
     browser.open(&link).await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     assert_url_has_no_credential(&browser).await;
     set_in_page(&browser, "config/color", "teal").await;
     wait_for_value(&browser, "config/color", "teal").await;
@@ -216,21 +215,21 @@ async fn dashboard_link_for_secured_cluster_works_once() {
 
     // The session survives a reload, and the tab can join the cluster.
     browser.reload().await;
-    wait_for_observed_node(&browser, "n1").await;
+    wait_for_connected_node(&browser, "n1").await;
     join(&browser).await;
 
     // The tab has a token for the other nodes, which also survives a reload.
-    observe_node(&browser, "n2").await;
+    select_node(&browser, "n2").await;
     browser.reload().await;
-    wait_for_observed_node(&browser, "n2").await;
-    observe_node(&browser, "n3").await;
+    wait_for_connected_node(&browser, "n2").await;
+    select_node(&browser, "n3").await;
 
     // A second tab works too, even with empty session storage.
     open_second_tab(&browser).await;
-    wait_for_observed_node(&browser, "n3").await;
+    wait_for_connected_node(&browser, "n3").await;
     browser.script("sessionStorage.clear()", vec![]).await;
     browser.reload().await;
-    wait_for_observed_node(&browser, "n3").await;
+    wait_for_connected_node(&browser, "n3").await;
 
     // A used link shows instructions for getting a new one.
     let late = Browser::start().await;

@@ -2,8 +2,8 @@
 //! can be restored from the URL.
 
 use super::page::{
-    LIMIT, Stopped, cluster_page, kill, open_tab, pid, set_in_page, view, wait_for_count, wait_for_element,
-    wait_for_member_count, wait_for_observed_node, wait_for_row, wait_for_state, wait_for_text,
+    LIMIT, Stopped, cluster_page, kill, open_tab, pid, set_in_page, view, wait_for_connected_node,
+    wait_for_count, wait_for_element, wait_for_member_count, wait_for_row, wait_for_state, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, check_size, with_axe};
@@ -67,7 +67,7 @@ async fn every_view_shows_key_replication_and_is_accessible() {
 
     let other = browser.into_next().await;
     other.open(&url).await;
-    wait_for_observed_node(&other, "n1").await;
+    wait_for_connected_node(&other, "n1").await;
     wait_for_element(&other, &by_testid("live-matrix-row")).await;
     assert_eq!(other.script("return location.href", vec![]).await, json!(url));
     other.assert_quiet_console().await;

@@ -10,8 +10,8 @@ use crate::lab::wire::series::Series;
 impl View {
     /// Replaces the node index in a simulator error with the node's name.
     fn with_name(&self, why: String) -> String {
-        let told = why.strip_prefix("node ").and_then(|rest| rest.split_once(' '));
-        match told.and_then(|(number, rest)| Some((self.name(number.parse().ok()?)?, rest))) {
+        let parts = why.strip_prefix("node ").and_then(|rest| rest.split_once(' '));
+        match parts.and_then(|(number, rest)| Some((self.name(number.parse().ok()?)?, rest))) {
             Some((name, rest)) => format!("{name} {rest}"),
             None => why,
         }
@@ -102,7 +102,7 @@ impl View {
     }
 
     fn is_inspected(&self, line: &MessageLine) -> bool {
-        self.message.is_some_and(|asked| match asked {
+        self.message.is_some_and(|requested| match requested {
             MessageRef::Id(id) => id == line.flight.id,
             MessageRef::Number(from, number) => (u32::from(line.flight.from), line.number) == (from, number),
         })

@@ -82,8 +82,8 @@ impl View {
     pub(in crate::lab) fn set_up(&mut self, setup: Setup) -> Vec<Command> {
         self.changed |= setup != self.setup;
         self.setup = setup;
-        let asked = match self.setup.scenario() {
-            Ok(asked) => asked,
+        let requested = match self.setup.scenario() {
+            Ok(requested) => requested,
             Err(errors) => {
                 self.errors = errors;
                 return Vec::new();
@@ -96,13 +96,13 @@ impl View {
         }
         let Some(scenario) = &mut self.scenario else { return self.start() };
         let mut operations = Vec::new();
-        if scenario.tuning != asked.tuning {
-            scenario.tuning = asked.tuning;
-            operations.push(Operation::Tune(asked.tuning));
+        if scenario.tuning != requested.tuning {
+            scenario.tuning = requested.tuning;
+            operations.push(Operation::Tune(requested.tuning));
         }
-        if scenario.network != asked.network {
-            scenario.network = asked.network;
-            operations.push(Operation::Network(asked.network));
+        if scenario.network != requested.network {
+            scenario.network = requested.network;
+            operations.push(Operation::Network(requested.network));
         }
         operations.into_iter().flat_map(|operation| self.perform(operation)).collect()
     }

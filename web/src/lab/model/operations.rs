@@ -97,8 +97,8 @@ impl View {
     /// with which the node is drawn.
     pub(super) fn state_of_selected(&self) -> Option<NodeState> {
         let is_selected = |detail: &&Detail| Some(detail.node) == self.selected;
-        let told = self.detail.as_deref().filter(is_selected).map(|detail| detail.state);
-        told.or_else(|| self.marks.get(self.selected? as usize).map(|mark| mark.state))
+        let reported = self.detail.as_deref().filter(is_selected).map(|detail| detail.state);
+        reported.or_else(|| self.marks.get(self.selected? as usize).map(|mark| mark.state))
     }
 
     /// Prompts for the second node of the two-node fault `what`. The selected node must be running, because

@@ -169,8 +169,8 @@ mod tests {
     #[test]
     fn text_is_requested_ten_times_per_second() {
         let mut pace = Pace::default();
-        let asked = (0..1_000).filter(|ms| pace.wants_text(f64::from(*ms))).count();
-        assert_eq!(asked, 10);
+        let requests = (0..1_000).filter(|ms| pace.wants_text(f64::from(*ms))).count();
+        assert_eq!(requests, 10);
     }
 
     #[test]

@@ -468,9 +468,10 @@ impl View {
     /// Returns `true` if the node count or random seed in the settings panel differs from that of the running
     /// simulation.
     pub fn wants_new_run(&self) -> bool {
-        let asked = self.setup.scenario().ok();
-        let asked = asked.map(|asked| (asked.nodes, asked.seed));
-        asked.is_some_and(|asked| Some(asked) != self.scenario.as_ref().map(|s| (s.nodes, s.seed)))
+        let requested = self.setup.scenario().ok();
+        let requested = requested.map(|requested| (requested.nodes, requested.seed));
+        requested
+            .is_some_and(|requested| Some(requested) != self.scenario.as_ref().map(|s| (s.nodes, s.seed)))
     }
 
     pub(in crate::lab) fn pause_playback(&mut self) {

@@ -37,7 +37,7 @@ impl ClusterStatus {
             None => Self::Quiet,
             Some(_) if spread.informed == 0 => Self::Missing,
             Some(_) if all && spread.converged => Self::Converged,
-            Some(_) if !spread.owed && !spread.repairs => Self::Diverged,
+            Some(_) if !spread.pending && !spread.repairs => Self::Diverged,
             Some(_) if all => Self::Settling,
             Some(_) => Self::Spreading,
         }
@@ -116,7 +116,7 @@ mod tests {
             since_us: Some(1),
             informed: 74,
             up: 100,
-            owed: true,
+            pending: true,
             repairs: true,
             ..Spread::default()
         };
@@ -140,8 +140,8 @@ mod tests {
         );
         check(|s| (s.informed, s.converged) = (100, true), ClusterStatus::Converged, "Converged, 100 of 100");
         check(|s| s.informed = 100, ClusterStatus::Settling, "Converging, 100 of 100 have the write");
-        check(|s| (s.owed, s.repairs) = (false, false), ClusterStatus::Diverged, "Diverged, 74 of 100");
-        check(|s| s.owed = false, ClusterStatus::Spreading, "Propagating, 74 of 100");
+        check(|s| (s.pending, s.repairs) = (false, false), ClusterStatus::Diverged, "Diverged, 74 of 100");
+        check(|s| s.pending = false, ClusterStatus::Spreading, "Propagating, 74 of 100");
         check(|s| s.informed = 0, ClusterStatus::Missing, "Latest write missing, 0 of 100");
         check(|s| s.up = 0, ClusterStatus::AllDown, "No node is running");
         assert_eq!(ClusterStatus::Nothing.words(&Spread::default()), "No run");

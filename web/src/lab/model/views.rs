@@ -25,18 +25,19 @@ impl View {
             node: self.selected,
             rows,
             write: self.write,
-            view: self.asked(),
+            view: self.view_request(),
             message: self.message,
         }
     }
 
     /// Returns the options for a worker report that contains only the data needed for animation.
     pub fn frame_options(&self) -> ReportOptions {
-        let view = if self.view_kind == ViewKind::Sequence { self.asked() } else { ViewRequest::Nothing };
+        let view =
+            if self.view_kind == ViewKind::Sequence { self.view_request() } else { ViewRequest::Nothing };
         ReportOptions { write: self.write, view, ..ReportOptions::default() }
     }
 
-    fn asked(&self) -> ViewRequest {
+    fn view_request(&self) -> ViewRequest {
         match self.view_kind_shown() {
             ViewKind::Propagation => ViewRequest::Propagation,
             ViewKind::Tree if self.tree().is_none() => ViewRequest::Links,

@@ -286,7 +286,7 @@ fn facts(inside: &NodeInternals) -> Vec<Fact> {
             format!("{left} of {tokens}, reset every {period_us}")
         }
     };
-    let owed = match inside.owed {
+    let pending = match inside.pending {
         0 => "none".to_owned(),
         1 => "1 member".to_owned(),
         more => format!("{more} members"),
@@ -294,7 +294,7 @@ fn facts(inside: &NodeInternals) -> Vec<Fact> {
     vec![
         ("Tokens", tokens),
         ("Throttled", group(inside.throttled)),
-        ("Updates queued for", owed),
+        ("Updates queued for", pending),
         ("Links", crate::format::nodes(inside.linked.len() as u32)),
         ("Rounds", group(inside.rounds)),
         ("Sent", format!("{} messages, {}", group(inside.messages[0]), bytes(inside.bytes[0]))),

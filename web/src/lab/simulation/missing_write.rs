@@ -298,10 +298,10 @@ impl<'a> Case<'a> {
                 .into();
         }
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);
-        let asked =
+        let queried =
             (0..self.sim.nodes()).filter(|&other| other != node && is_active(self.sim.node(other).id));
         let (mut others, mut good) = (0_u32, 0_u32);
-        for other in asked {
+        for other in queried {
             others += 1;
             good +=
                 u32::from(self.has(other) && self.engine(other).is_some() && !self.sim.is_cut(node, other));

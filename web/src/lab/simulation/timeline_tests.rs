@@ -117,9 +117,9 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     assert_eq!(timeline.run.groups, before.3);
     seek(&mut timeline, 3_500_000);
     // Applying a history's logged operations to a new simulation must reproduce that history.
-    let mut anew = self::timeline(12, timeline.log());
-    play(&mut anew, 3_500_000);
-    assert_eq!(fingerprint(&anew), fingerprint(&timeline));
+    let mut replayed = self::timeline(12, timeline.log());
+    play(&mut replayed, 3_500_000);
+    assert_eq!(fingerprint(&replayed), fingerprint(&timeline));
 }
 
 #[test]

@@ -11,8 +11,8 @@ use rumormill_sim::{InFlight, Learned, Sim, Watch};
 /// Returns the simulator's record of which nodes have received the write that `look` selects. If that write
 /// is no longer tracked, returns the record of the latest write.
 pub(in crate::lab) fn watch<'a>(sim: &'a Sim, look: &ReportOptions) -> Option<&'a Watch> {
-    let asked = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
-    asked.or_else(|| sim.latest())
+    let requested = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
+    requested.or_else(|| sim.latest())
 }
 
 /// Returns a summary of each recent write whose propagation the simulator tracks, newest first.
@@ -143,13 +143,13 @@ pub(in crate::lab) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
 
 /// Returns the details of a message. For a delivered or lost message, only the data that the simulator still
 /// retains is included.
-pub(in crate::lab) fn message(sim: &Sim, asked: MessageRef) -> Option<MessageLine> {
-    let is_asked = |flight: &InFlight| match asked {
+pub(in crate::lab) fn message(sim: &Sim, requested: MessageRef) -> Option<MessageLine> {
+    let is_requested = |flight: &InFlight| match requested {
         MessageRef::Id(id) => flight.id == id,
         MessageRef::Number(from, number) => (flight.from, flight.number) == (from, number),
     };
-    let found = sim.in_flight().find(is_asked);
-    let message = found.or_else(|| sim.landed().rev().find(|flight| is_asked(flight)).copied())?;
+    let found = sim.in_flight().find(is_requested);
+    let message = found.or_else(|| sim.landed().rev().find(|flight| is_requested(flight)).copied())?;
     let carried = sim.contents(message.id).unwrap_or_default().into_iter().take(CARRIED_SHOWN_MAX);
     Some(MessageLine {
         flight: flight(&message),

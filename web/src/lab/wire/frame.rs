@@ -157,7 +157,7 @@ pub struct Spread {
     /// Whether all running nodes have the same state.
     pub converged: bool,
     /// Whether any message that carries writes is in flight or waiting to be sent.
-    pub owed: bool,
+    pub pending: bool,
     /// Whether the gossip strategy includes anti-entropy repair.
     pub repairs: bool,
     /// Whether the network is partitioned.
@@ -402,7 +402,7 @@ pub struct NodeInternals {
     /// The number of sends that the node's rate limiter has deferred.
     pub throttled: u64,
     /// The number of members for which the node has queued updates.
-    pub owed: u32,
+    pub pending: u32,
     /// The indices of the peers to which this node has an established connection.
     pub linked: Vec<u32>,
     /// The number of gossip rounds that the node has started.

@@ -47,7 +47,7 @@ pub fn run() {
         timer: None,
     };
     let driver = Rc::new(RefCell::new(driver));
-    scope::hear(move |bytes| handle_input(&driver, MachineInput::Message(bytes)));
+    scope::listen(move |bytes| handle_input(&driver, MachineInput::Message(bytes)));
 }
 
 fn handle_input(shared: &Shared, input: MachineInput) {

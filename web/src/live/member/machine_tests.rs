@@ -230,7 +230,7 @@ fn cluster_name_mismatch_is_reported() {
     pair.pass(1);
     let status = pair.member();
     assert_eq!((status.status, status.linked.len()), (Status::Joining, 0));
-    assert!(status.error.as_ref().is_some_and(|words| words.contains("cluster")), "{status:?}");
+    assert!(status.error.as_ref().is_some_and(|text| text.contains("cluster")), "{status:?}");
 }
 
 #[test]

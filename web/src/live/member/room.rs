@@ -116,8 +116,8 @@ impl Component for Room {
             _ => ("Joining…".into(), String::new()),
         };
         html! {
-            <main class={classes!("room", member.and(self.green.as_ref()).map(|_| "has-heard"))} data-testid="room">
-                <div role="status"><h1>{ title }</h1><p class="room-news">{ text }</p></div>
+            <main class={classes!("room", member.and(self.green.as_ref()).map(|_| "has-update"))} data-testid="room">
+                <div role="status"><h1>{ title }</h1><p class="room-message">{ text }</p></div>
                 if let Some(member) = member {
                     <Button label="Start a rumor" kind={ButtonKind::Primary} testid="room-rumor" onclick={ctx.link().callback(|()| Msg::Rumor)} />
                     <p>{ format!("You are {}, one of {} members.", member.name, member.active) }</p>

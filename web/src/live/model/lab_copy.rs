@@ -72,7 +72,7 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         0 => String::new(),
         count => format!(" ({count} down, simulated as a crash at the start)"),
     };
-    let words = format!(
+    let text = format!(
         "Copy of cluster {}, as seen by {}: {}{down}, {}. {travels} Zones, packet loss, load, hardware and TTLs are not simulated, and numbers keep 17 digits. A link or file of this run contains the values.{left_out}",
         status.cluster,
         status.node,
@@ -80,7 +80,7 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         counted(entries, "entry", "entries"),
     );
     let name = "Copy of a live cluster".to_owned();
-    Some(Handoff { name, setup, script: operations, from_us: 0, model_of: Some(words) })
+    Some(Handoff { name, setup, script: operations, from_us: 0, model_of: Some(text) })
 }
 
 /// Maps the cluster's members to simulated nodes.
@@ -220,8 +220,8 @@ mod tests {
         let status = rumormill_api::StatusView { tuning, ..status("a", 1) };
         let members = vec![own("a"), member("b", Status::Alive), member("d", Status::Down)];
         view.apply(snapshot(5_000_000, status, members), 1_000);
-        let words = handoff(&view).expect("the view should have a snapshot").model_of.unwrap_or_default();
-        assert!(words.contains("the default of"), "{words}");
+        let text = handoff(&view).expect("the view should have a snapshot").model_of.unwrap_or_default();
+        assert!(text.contains("the default of"), "{text}");
 
         let mut set = entry("tags", 1);
         (set.kind, set.value) = (Kind::Set, json!(["x", 2]).into());
@@ -268,14 +268,14 @@ mod tests {
                 Operation::Increment { node: 0, key: key("visits"), by: 7 },
             ]
         );
-        let words = model.model_of.unwrap_or_default();
+        let text = model.model_of.unwrap_or_default();
         for part in [
             "of 3 measured round trips",
             "Omitted: 1 entry",
             "3 nodes (1 down, simulated as a crash at the start)",
             "4 entries",
         ] {
-            assert!(words.contains(part), "{part}: {words}");
+            assert!(text.contains(part), "{part}: {text}");
         }
     }
 }
