@@ -21,8 +21,12 @@ const CONNECTIONS: usize = 16;
 /// Number of distinct keys that a throughput measurement writes.
 const KEYS: u64 = 10_000;
 
-/// Number of times that each cluster is measured to find the cost of the history.
-const HISTORY_TURNS: u32 = 20;
+/// Number of pairs of clusters that are started to find the cost of the history. The throughput of two identical
+/// clusters differs by several percent for as long as they run.
+const HISTORY_ROUNDS: u32 = 6;
+
+/// Number of two-second turns per cluster. A history of the default size is full after about half of them.
+const HISTORY_TURNS: u32 = 10;
 
 /// The rows of the table: each has a label, a unit and a number of decimal places.
 const ROWS: [(&str, &str, usize); 7] = [
@@ -78,11 +82,25 @@ async fn main() -> Result<()> {
 /// Prints the write throughput and the memory of a large store, with and without the history.
 async fn history_cost(program: &Path) -> Result<()> {
     let systems = [System::WithoutHistory, System::Plain];
-    let mut clusters = Vec::new();
-    for system in systems {
-        clusters.push(started(system, program).await?);
+    let (mut without, mut with) = (0.0, 0.0);
+    for round in 1..=HISTORY_ROUNDS {
+        let rates =
+            alternate([started(systems[0], program).await?, started(systems[1], program).await?]).await?;
+        eprintln!("round {round} of {HISTORY_ROUNDS}: {rates:.0?} writes per second");
+        without += rates[0] / f64::from(HISTORY_ROUNDS);
+        with += rates[1] / f64::from(HISTORY_ROUNDS);
     }
-    // The machine's speed drifts by more than the history costs, so the clusters take many short turns.
+    let change = (with / without - 1.0) * 100.0;
+    println!("Writes per second: {without:.0} without history, {with:.0} with history ({change:+.1} %).");
+    for system in systems {
+        print!("\n{}:", system.title(program)?);
+        large_store(system, program, 1_000_000).await?;
+    }
+    Ok(())
+}
+
+/// Returns the mean writes per second of two clusters. They take short turns, because the machine's speed drifts.
+async fn alternate(clusters: [Cluster; 2]) -> Result<[f64; 2]> {
     let mut rates = [0.0; 2];
     for _ in 0..HISTORY_TURNS {
         for (cluster, rate) in clusters.iter().zip(&mut rates) {
@@ -93,15 +111,7 @@ async fn history_cost(program: &Path) -> Result<()> {
             sleep(Duration::from_millis(300)).await;
         }
     }
-    drop(clusters);
-    let [without, with] = rates;
-    let change = (with / without - 1.0) * 100.0;
-    println!("Writes per second: {without:.0} without history, {with:.0} with history ({change:+.1} %).");
-    for system in systems {
-        print!("\n{}:", system.title(program)?);
-        large_store(system, program, 1_000_000).await?;
-    }
-    Ok(())
+    Ok(rates)
 }
 
 fn on_path(name: &str) -> Option<PathBuf> {
