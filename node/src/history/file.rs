@@ -95,6 +95,11 @@ impl Frame {
         self.bytes[start - 4..start].copy_from_slice(&len.to_le_bytes());
     }
 
+    /// Reserves space for `bytes` of records.
+    pub(super) fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
+
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }

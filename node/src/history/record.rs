@@ -150,6 +150,7 @@ impl State {
     /// Returns a frame with all versions.
     pub(super) fn snapshot(&self) -> Frame {
         let mut frame = Frame::default();
+        frame.reserve(self.table.bytes());
         for (key, versions) in self.table.iter() {
             versions.list().iter().for_each(|version| frame.push(key.as_str(), version));
         }

@@ -21,8 +21,9 @@ use tracing::{info, warn};
 /// Interval between saves. The store commits at the same interval.
 const SAVE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Minimum time between rewrites of a full file. It limits the disk traffic of a node under constant load.
-const REWRITE_INTERVAL: Duration = Duration::from_secs(10);
+/// Minimum time between rewrites of a full file. It limits the disk traffic and the CPU time of a node under
+/// constant load.
+const REWRITE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Number of times per retention period that expired versions are removed.
 const EXPIRIES: u32 = 200;
