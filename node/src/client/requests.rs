@@ -1,9 +1,7 @@
-//! A client for a node's HTTP API, used by the CLI and by tests.
-//!
-//! By default, each request uses its own connection. With a cluster key, the client uses TLS and sends the request
-//! only after the node has proved that it has the key too. The client classifies failures and leaves the
-//! interpretation of responses to the caller.
+//! The client, and its requests.
 
+use super::error::ClientError;
+use super::pool::{Connection, Pool};
 use crate::net::address::is_loopback;
 use crate::net::resolver;
 use crate::trust::{self, KEY, Keys, NoKey, Proofs, ROLE};
@@ -14,14 +12,14 @@ use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
-use rumormill_api::{InstanceBody, InstanceList, InstanceView, Problem, Role, WatchEvent};
+use rumormill_api::{InstanceBody, InstanceList, InstanceView, Problem, Role};
 use rumormill_core::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Write as _;
 use std::future::Future;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -34,65 +32,6 @@ pub const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Maximum size of a `/healthz` response in bytes.
 const HEALTH_BYTES_MAX: usize = 16 * 1024;
-
-/// Interval at which a node sends keep-alives on an idle event stream.
-pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
-
-/// Time limit for an event stream without any data. It tolerates two late or lost keep-alives.
-const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_secs());
-
-/// An error from a request to a node.
-#[non_exhaustive]
-#[derive(Debug, thiserror::Error)]
-pub enum ClientError {
-    /// The URL is not a valid node URL.
-    #[error("invalid node URL '{url}': {why}; use the form http://127.0.0.1:7700")]
-    Url {
-        /// The rejected URL.
-        url: String,
-        /// The reason that it is invalid.
-        why: &'static str,
-    },
-    /// The token is empty or contains characters that are not allowed.
-    #[error("the token is empty or contains characters other than letters, digits and -._~+/=")]
-    Token,
-    /// The token would be sent to another machine in plaintext.
-    #[error(
-        "refusing to send a token to {url} in plain text; use the key file, or a tunnel to the node's \
-         machine"
-    )]
-    Exposed {
-        /// The node's URL.
-        url: String,
-    },
-    /// The connection failed or timed out.
-    #[error("cannot reach {url}: {why}")]
-    Unreachable {
-        /// The node's URL.
-        url: String,
-        /// The cause of the failure.
-        why: String,
-    },
-    /// The server is not a Rumormill node, or has an incompatible version.
-    #[error("{url} is not a Rumormill node, or has an incompatible version: {why}")]
-    UnexpectedResponse {
-        /// The server's URL.
-        url: String,
-        /// A description of the unexpected response.
-        why: String,
-    },
-    /// The server did not prove that it has a cluster key. The request was not sent.
-    #[error("{url} {why}")]
-    Untrusted {
-        /// The server's URL.
-        url: String,
-        /// The cause and a suggested fix.
-        why: &'static str,
-    },
-    /// The node rejected the request with this problem description.
-    #[error("{}", .0.detail)]
-    Refused(Problem),
-}
 
 /// A client for one node's HTTP API. It connects only when a request is made.
 ///
@@ -128,15 +67,7 @@ pub struct Client {
     /// The role to request when authenticating with a key.
     role: Role,
     /// The connections that are available for reuse. `None` if each request uses its own connection.
-    idle: Option<Arc<Mutex<Vec<Connection>>>>,
-}
-
-/// An open connection to a node.
-#[derive(Debug)]
-struct Connection {
-    sender: http1::SendRequest<Full<Bytes>>,
-    /// The proof of the cluster key, which is valid only on this connection.
-    offer: Option<HeaderValue>,
+    idle: Option<Pool>,
 }
 
 /// The header that names the node that a request is intended for. Any other node at that address rejects the
@@ -228,7 +159,7 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn reusing_connections(self) -> Self {
-        Self { idle: Some(Arc::default()), ..self }
+        Self { idle: Some(Pool::default()), ..self }
     }
 
     /// Sends a token with every request, as `Authorization: Bearer` (RFC 6750, section 2.1). The token is
@@ -306,15 +237,6 @@ impl Client {
         }
     }
 
-    /// Watches the keys that start with `prefix` (`GET /api/v1/watch`). If `after` is given, the watch
-    /// resumes after the event with that ID.
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
-    }
-
     /// Returns the service instances of all members (`GET /api/v1/services`).
     ///
     /// # Errors
@@ -339,37 +261,8 @@ impl Client {
         self.send(Method::DELETE, &format!("services/{}", query_value(id)), None::<&()>).await
     }
 
-    /// Watches the members and their instances (`GET /api/v1/watch/cluster`). Read each event as a
-    /// [`Catalog`](crate::Catalog) with [`WatchStream::next_as`].
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    pub async fn watch_catalog(&self) -> Result<WatchStream, ClientError> {
-        self.follow("watch/cluster", None).await
-    }
-
-    /// Subscribes to the server-sent events of `GET /api/v1/{path}`. Read them with [`WatchStream::next_as`].
-    ///
-    /// # Errors
-    /// See [`ClientError`].
-    #[doc(alias = "subscribe")]
-    pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
-        let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
-        let (response, _) =
-            self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
-        let (client, path, place) = (self.clone(), path.to_owned(), after.map(str::to_owned));
-        Ok(WatchStream {
-            client,
-            path,
-            place,
-            body: response.into_body(),
-            buffer: Vec::new(),
-            fields: Fields::default(),
-        })
-    }
-
     /// Sends a request, and converts a response without a success status to an error.
-    async fn answer(
+    pub(super) async fn answer(
         &self,
         method: Method,
         path: &str,
@@ -414,7 +307,14 @@ impl Client {
         &self,
         mut request: Request<Full<Bytes>>,
     ) -> Result<(Response<Incoming>, Connection), ClientError> {
-        let mut connection = self.acquire().await?;
+        let idle = match &self.idle {
+            Some(pool) => pool.take().await,
+            None => None,
+        };
+        let mut connection = match idle {
+            Some(connection) => connection,
+            None => self.connect().await?,
+        };
         if let Some(offer) = &connection.offer {
             request.headers_mut().insert(KEY, offer.clone());
             request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
@@ -423,21 +323,10 @@ impl Client {
         Ok((response, connection))
     }
 
-    /// Returns an idle connection that is still open, or else a new one.
-    async fn acquire(&self) -> Result<Connection, ClientError> {
-        let take = || self.idle.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        while let Some(mut connection) = take() {
-            if connection.sender.ready().await.is_ok() {
-                return Ok(connection);
-            }
-        }
-        self.connect().await
-    }
-
     /// Makes a connection available for reuse. Its response must have been read completely.
     fn release(&self, connection: Connection) {
         if let Some(idle) = &self.idle {
-            idle.lock().unwrap_or_else(PoisonError::into_inner).push(connection);
+            idle.put(connection);
         }
     }
 
@@ -467,8 +356,8 @@ impl Client {
                 )
             };
             introduction.check(answer.headers()).map_err(no_key)?;
-            let said = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
-            said.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
+            let body = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
+            body.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
             sender.ready().await.map_err(broken)?;
         }
         Ok(Connection { sender, offer })
@@ -524,128 +413,8 @@ impl Client {
         ClientError::Untrusted { url: self.url.clone(), why }
     }
 
-    fn unexpected(&self, why: String) -> ClientError {
+    pub(super) fn unexpected(&self, why: String) -> ClientError {
         ClientError::UnexpectedResponse { url: self.url.clone(), why }
-    }
-}
-
-impl ClientError {
-    /// Returns the HTTP status if the node rejected the request.
-    pub fn status(&self) -> Option<StatusCode> {
-        match self {
-            Self::Refused(problem) => StatusCode::from_u16(problem.status).ok(),
-            _ => None,
-        }
-    }
-}
-
-/// An item of a watch stream.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WatchItem {
-    /// The node cannot replay the missed events. The client must discard its state. A full snapshot follows.
-    Reset,
-    /// A key was changed, was deleted or has expired.
-    Event(Box<WatchEvent>),
-}
-
-/// A resumable stream of server-sent events.
-#[derive(Debug)]
-pub struct WatchStream {
-    client: Client,
-    path: String,
-    /// The ID of the last event, or of the position at which the stream started.
-    place: Option<String>,
-    body: Incoming,
-    buffer: Vec<u8>,
-    fields: Fields,
-}
-
-/// The fields of the event that is being parsed.
-#[derive(Debug, Default)]
-struct Fields {
-    is_reset: bool,
-    id: Option<String>,
-    data: Option<Vec<u8>>,
-}
-
-impl WatchStream {
-    /// Returns the event ID from which [`resume`](Self::resume) would continue.
-    pub fn last_event_id(&self) -> Option<&str> {
-        self.place.as_deref()
-    }
-
-    /// Reconnects and continues after the last received event.
-    ///
-    /// # Errors
-    /// See [`ClientError`]. The call can be retried.
-    pub async fn resume(&mut self) -> Result<(), ClientError> {
-        *self = self.client.follow(&self.path, self.place.as_deref()).await?;
-        Ok(())
-    }
-
-    /// Waits for the next item. Returns `None` when the node ends the stream.
-    ///
-    /// # Errors
-    /// Fails if the connection breaks, if keep-alives stop arriving, or if an event is malformed.
-    pub async fn next(&mut self) -> Result<Option<WatchItem>, ClientError> {
-        let next = self.next_as().await?;
-        Ok(next.map(|told| told.map_or(WatchItem::Reset, WatchItem::Event)))
-    }
-
-    /// Like [`next`](Self::next), but deserialises the event as `T`. `Some(None)` represents
-    /// [`WatchItem::Reset`]. Use [`exact::WatchEvent`](rumormill_api::exact::WatchEvent) to preserve the full
-    /// precision of numbers.
-    ///
-    /// # Errors
-    /// See [`next`](Self::next).
-    pub async fn next_as<T: DeserializeOwned>(&mut self) -> Result<Option<Option<T>>, ClientError> {
-        let mut searched = 0;
-        loop {
-            while let Some(at) = self.buffer[searched..].iter().position(|byte| *byte == b'\n') {
-                let end = std::mem::take(&mut searched) + at;
-                let line: Vec<u8> = self.buffer.drain(..=end).collect();
-                if let Some(told) = self.line(line.trim_ascii_end())? {
-                    return Ok(Some(told));
-                }
-            }
-            searched = self.buffer.len();
-            if searched > ANSWER_BYTES_MAX {
-                return Err(self.client.unexpected("an event is too long".to_owned()));
-            }
-            let why = match timeout(SILENCE_MAX, self.body.frame()).await {
-                Ok(None) => return Ok(None),
-                Ok(Some(Ok(frame))) => {
-                    self.buffer.extend(frame.data_ref().into_iter().flatten());
-                    continue;
-                }
-                Ok(Some(Err(error))) => format!("the connection failed ({error})"),
-                Err(_) => format!("no data or keep-alive for {} s", SILENCE_MAX.as_secs()),
-            };
-            return Err(ClientError::Unreachable { url: self.client.url.clone(), why });
-        }
-    }
-
-    /// Parses one line. A node's events have a single data line and end with an empty line.
-    fn line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
-        if let Some(kind) = line.strip_prefix(b"event:") {
-            self.fields.is_reset = kind.trim_ascii() == b"reset";
-        } else if let Some(id) = line.strip_prefix(b"id:") {
-            self.fields.id = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
-        } else if let Some(data) = line.strip_prefix(b"data:") {
-            self.fields.data = Some(data.to_vec());
-        }
-        if !line.is_empty() {
-            return Ok(None);
-        }
-        let Fields { is_reset, id, data } = std::mem::take(&mut self.fields);
-        self.place = id.or(self.place.take());
-        let Some(data) = data else { return Ok(None) };
-        if is_reset {
-            return Ok(Some(None));
-        }
-        let event = serde_json::from_slice(&data);
-        let strange = |error| self.client.unexpected(format!("invalid event: {error}"));
-        event.map(|event| Some(Some(event))).map_err(strange)
     }
 }
 
@@ -674,25 +443,6 @@ fn escape(text: &str, keep_slashes: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpListener;
-
-    #[tokio::test]
-    async fn watch_fails_when_keep_alives_stop() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-        let client = Client::new(&listener.local_addr().expect("bound").to_string()).expect("a URL");
-        let node = async {
-            let (mut socket, _) = listener.accept().await.expect("the client connects");
-            let asked = socket.read(&mut [0; 4_096]).await.expect("the client sends a request");
-            let head = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n:\n";
-            socket.write_all(head).await.expect("the client reads");
-            (socket, asked)
-        };
-        let (watch, _open) = tokio::join!(client.watch("", None), node);
-        tokio::time::pause();
-        let error = watch.expect("a response").next().await.expect_err("silence");
-        assert!(error.to_string().contains("no data or keep-alive"), "{error}");
-    }
 
     #[test]
     fn node_urls_are_normalised_or_rejected() {

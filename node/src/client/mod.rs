@@ -1,0 +1,16 @@
+//! A client for a node's HTTP API, used by the CLI and by tests.
+//!
+//! By default, each request uses its own connection. With a cluster key, the client uses TLS and sends the request
+//! only after the node has proved that it has the key too. The client classifies failures and leaves the
+//! interpretation of responses to the caller.
+
+mod error;
+mod pool;
+mod requests;
+mod watch;
+
+pub use error::ClientError;
+pub(crate) use requests::NODE;
+pub use requests::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, Client, key_path, query_value};
+pub(crate) use watch::KEEP_ALIVE_INTERVAL;
+pub use watch::{WatchItem, WatchStream};

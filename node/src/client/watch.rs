@@ -1,0 +1,192 @@
+//! Watches: resumable streams of server-sent events.
+
+use super::error::ClientError;
+use super::requests::{ANSWER_BYTES_MAX, Client, query_value};
+use http_body_util::BodyExt;
+use hyper::Method;
+use hyper::body::Incoming;
+use hyper::header::HeaderName;
+use rumormill_api::WatchEvent;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Interval at which a node sends keep-alives on an idle event stream.
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Time limit for an event stream without any data. It tolerates two late or lost keep-alives.
+const SILENCE_MAX: Duration = Duration::from_secs(3 * KEEP_ALIVE_INTERVAL.as_secs());
+
+impl Client {
+    /// Watches the keys that start with `prefix` (`GET /api/v1/watch`). If `after` is given, the watch
+    /// resumes after the event with that ID.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn watch(&self, prefix: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
+        self.follow(&format!("watch?prefix={}", query_value(prefix)), after).await
+    }
+
+    /// Watches the members and their instances (`GET /api/v1/watch/cluster`). Read each event as a
+    /// [`Catalog`](crate::Catalog) with [`WatchStream::next_as`].
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn watch_catalog(&self) -> Result<WatchStream, ClientError> {
+        self.follow("watch/cluster", None).await
+    }
+
+    /// Subscribes to the server-sent events of `GET /api/v1/{path}`. Read them with [`WatchStream::next_as`].
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    #[doc(alias = "subscribe")]
+    pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
+        let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
+        let (response, _) =
+            self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
+        let (client, path, position) = (self.clone(), path.to_owned(), after.map(str::to_owned));
+        Ok(WatchStream {
+            client,
+            path,
+            position,
+            body: response.into_body(),
+            buffer: Vec::new(),
+            fields: Fields::default(),
+        })
+    }
+}
+
+/// An item of a watch stream.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum WatchItem {
+    /// The node cannot replay the missed events. The client must discard its state. A full snapshot follows.
+    Reset,
+    /// A key was changed, was deleted or has expired.
+    Event(Box<WatchEvent>),
+}
+
+/// A resumable stream of server-sent events.
+#[derive(Debug)]
+pub struct WatchStream {
+    client: Client,
+    path: String,
+    /// The ID of the last event, or of the position at which the stream started.
+    position: Option<String>,
+    body: Incoming,
+    buffer: Vec<u8>,
+    fields: Fields,
+}
+
+/// The fields of the event that is being parsed.
+#[derive(Debug, Default)]
+struct Fields {
+    is_reset: bool,
+    id: Option<String>,
+    data: Option<Vec<u8>>,
+}
+
+impl WatchStream {
+    /// Returns the event ID from which [`resume`](Self::resume) would continue.
+    pub fn last_event_id(&self) -> Option<&str> {
+        self.position.as_deref()
+    }
+
+    /// Reconnects and continues after the last received event.
+    ///
+    /// # Errors
+    /// See [`ClientError`]. The call can be retried.
+    pub async fn resume(&mut self) -> Result<(), ClientError> {
+        *self = self.client.follow(&self.path, self.position.as_deref()).await?;
+        Ok(())
+    }
+
+    /// Waits for the next item. Returns `None` when the node ends the stream.
+    ///
+    /// # Errors
+    /// Fails if the connection breaks, if keep-alives stop arriving, or if an event is malformed.
+    pub async fn next(&mut self) -> Result<Option<WatchItem>, ClientError> {
+        let next = self.next_as().await?;
+        Ok(next.map(|item| item.map_or(WatchItem::Reset, WatchItem::Event)))
+    }
+
+    /// Like [`next`](Self::next), but deserialises the event as `T`. `Some(None)` represents
+    /// [`WatchItem::Reset`]. Use [`exact::WatchEvent`](rumormill_api::exact::WatchEvent) to preserve the full
+    /// precision of numbers.
+    ///
+    /// # Errors
+    /// See [`next`](Self::next).
+    pub async fn next_as<T: DeserializeOwned>(&mut self) -> Result<Option<Option<T>>, ClientError> {
+        let mut searched = 0;
+        loop {
+            while let Some(at) = self.buffer[searched..].iter().position(|byte| *byte == b'\n') {
+                let end = std::mem::take(&mut searched) + at;
+                let line: Vec<u8> = self.buffer.drain(..=end).collect();
+                if let Some(item) = self.line(line.trim_ascii_end())? {
+                    return Ok(Some(item));
+                }
+            }
+            searched = self.buffer.len();
+            if searched > ANSWER_BYTES_MAX {
+                return Err(self.client.unexpected("an event is too long".to_owned()));
+            }
+            let why = match timeout(SILENCE_MAX, self.body.frame()).await {
+                Ok(None) => return Ok(None),
+                Ok(Some(Ok(frame))) => {
+                    self.buffer.extend(frame.data_ref().into_iter().flatten());
+                    continue;
+                }
+                Ok(Some(Err(error))) => format!("the connection failed ({error})"),
+                Err(_) => format!("no data or keep-alive for {} s", SILENCE_MAX.as_secs()),
+            };
+            return Err(ClientError::Unreachable { url: self.client.url().to_owned(), why });
+        }
+    }
+
+    /// Parses one line. A node's events have a single data line and end with an empty line.
+    fn line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
+        if let Some(kind) = line.strip_prefix(b"event:") {
+            self.fields.is_reset = kind.trim_ascii() == b"reset";
+        } else if let Some(id) = line.strip_prefix(b"id:") {
+            self.fields.id = Some(String::from_utf8_lossy(id.trim_ascii()).into_owned());
+        } else if let Some(data) = line.strip_prefix(b"data:") {
+            self.fields.data = Some(data.to_vec());
+        }
+        if !line.is_empty() {
+            return Ok(None);
+        }
+        let Fields { is_reset, id, data } = std::mem::take(&mut self.fields);
+        self.position = id.or(self.position.take());
+        let Some(data) = data else { return Ok(None) };
+        if is_reset {
+            return Ok(Some(None));
+        }
+        let event = serde_json::from_slice(&data);
+        let invalid = |error| self.client.unexpected(format!("invalid event: {error}"));
+        event.map(|event| Some(Some(event))).map_err(invalid)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn watch_fails_when_keep_alives_stop() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let client = Client::new(&listener.local_addr().expect("bound").to_string()).expect("a URL");
+        let node = async {
+            let (mut socket, _) = listener.accept().await.expect("the client connects");
+            let len = socket.read(&mut [0; 4_096]).await.expect("the client sends a request");
+            let head = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n:\n";
+            socket.write_all(head).await.expect("the client reads");
+            (socket, len)
+        };
+        let (watch, _open) = tokio::join!(client.watch("", None), node);
+        tokio::time::pause();
+        let error = watch.expect("a response").next().await.expect_err("silence");
+        assert!(error.to_string().contains("no data or keep-alive"), "{error}");
+    }
+}
