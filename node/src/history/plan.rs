@@ -1,4 +1,7 @@
 //! Determines the writes of a rollback.
+//!
+//! A prefix rollback relies on two rules: every register that was deleted after `Table::since_us` has a list of
+//! versions, and a version whose predecessor may be missing is marked.
 
 use super::error::HistoryError;
 use super::record::State;

@@ -4,6 +4,9 @@
 //! faults. It ends with a quiet period that is long enough for all liveness deadlines to pass. A seed
 //! produces the same scenario on every target. The [`checkers`](crate::checkers) verify the resulting runs.
 //!
+//! About 8 % of the seeds are rolling restarts over slow links with stalls, and about 5 % vary link limits, zones and
+//! paused nodes.
+//!
 //! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
 mod picker;

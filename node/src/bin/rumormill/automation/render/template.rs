@@ -1,5 +1,8 @@
 //! The template language: Jinja, extended with functions that read cluster state. Templates cannot read files
 //! or run programs.
+//!
+//! The engine cannot represent long numbers, and its operators overlook some uses of a missing key. A template that
+//! reads either is rendered more than once, so template functions must give the same result in each pass.
 
 use super::filters;
 use super::missing::{self, Missing};
