@@ -61,8 +61,8 @@ pub enum HistoryError {
     },
     /// The version that a key had at the requested time may be missing.
     #[error(
-        "this node's history of '{key}' has a gap at that time; choose another time or a narrower prefix, or use the \
-         node that made the writes"
+        "this node's history of '{key}' has a gap at that time, because the node missed writes or evicted versions \
+         (see `history_bytes_max`); choose another time or a narrower prefix, or try the node that made the writes"
     )]
     #[non_exhaustive]
     Gap {
@@ -94,7 +94,10 @@ pub enum HistoryError {
 fn describe_missing(key: &str, version: Option<&str>) -> String {
     match version {
         None => {
-            format!("this node has no earlier value of '{key}'; list its versions with `rumormill history`")
+            format!(
+                "this node has no earlier value of '{key}': there was none, or it was missed, evicted or has expired; \
+                 list the versions with `rumormill history`"
+            )
         }
         Some(id) => format!(
             "this node has no version {id} of '{key}'; use a VERSION from `rumormill history`, which differs from \

@@ -187,7 +187,7 @@ fn unrecorded_reason(kind: Kind) -> &'static str {
     }
 }
 
-/// Returns the latest version that differs from the current one and did not lose a conflict.
+/// Returns the latest version that differs from the current one. It may have lost a conflict against that one.
 fn previous<'a>(
     timeline: &'a Timeline,
     store: &Store,
@@ -197,7 +197,10 @@ fn previous<'a>(
     let mut versions = timeline.newest_first().peekable();
     let current = versions.next_if(|version| has_ttl || Some(version.id) == timeline.current);
     let mut has_gap = current.is_some_and(|current| current.has_gap);
-    for version in versions.filter(|version| !version.is_lost) {
+    // A later delete that lost against the current value never was the key's state.
+    let is_earlier =
+        |version: &&Version| !version.is_lost || current.is_none_or(|it| version.at_us <= it.at_us);
+    for version in versions.filter(is_earlier) {
         if current.is_some_and(|current| current.content == version.content && current.value == version.value)
         {
             has_gap |= version.has_gap;

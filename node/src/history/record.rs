@@ -38,6 +38,17 @@ pub(super) struct State {
     pub(super) purged: u64,
 }
 
+/// The values of a history's metrics.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Stats {
+    /// The estimated memory use.
+    pub(crate) bytes: u64,
+    /// The time after which the history contains every delete, in microseconds since the Unix epoch.
+    pub(crate) since_us: u64,
+    /// Number of keys whose earlier versions were all evicted.
+    pub(crate) evicted_keys: u64,
+}
+
 /// Returns `true` if the write is a value without a TTL.
 fn is_plain(write: &RegisterWrite<'_>) -> bool {
     write.value.is_some() && !write.expires
@@ -81,11 +92,9 @@ impl History {
         self.lock().token = name;
     }
 
-    /// Returns the estimated memory use in bytes, and the time after which the history contains every delete, in
-    /// microseconds since the Unix epoch.
-    pub(crate) fn extent(&self) -> (usize, u64) {
-        let state = self.lock();
-        (state.table.bytes(), state.table.since_us)
+    pub(crate) fn stats(&self) -> Stats {
+        let table = &self.lock().table;
+        Stats { bytes: table.bytes() as u64, since_us: table.since_us, evicted_keys: table.evicted_keys }
     }
 
     /// Reports that the node's first sync is complete.

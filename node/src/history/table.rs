@@ -53,6 +53,8 @@ pub(super) struct Table {
     /// Every key that was deleted after this time has a list, unless its history was purged. In microseconds
     /// since the Unix epoch.
     pub(super) since_us: u64,
+    /// Number of keys whose earlier versions were all evicted.
+    pub(super) evicted_keys: u64,
 }
 
 impl Table {
@@ -68,6 +70,7 @@ impl Table {
             bytes_max,
             list_bytes_max: None,
             since_us,
+            evicted_keys: 0,
         }
     }
 
@@ -243,15 +246,18 @@ impl Table {
             freed >= excess
         });
         let (until_us, mut deleted_us) = (last.map_or(u64::MAX, |(at_us, _)| *at_us), 0);
+        let mut evicted_keys = 0;
         self.update_all(|_, versions| {
             if matches(versions) && changed_us(versions) <= until_us {
                 // A key with a value remains visible in the store, where its timestamp shows that it changed.
                 if versions.is_deleted() {
                     deleted_us = deleted_us.max(changed_us(versions));
                 }
+                evicted_keys += u64::from(!versions.is_metadata());
                 *versions = Versions::default();
             }
         });
+        self.evicted_keys += evicted_keys;
         self.mark_incomplete(deleted_us);
     }
 }

@@ -390,11 +390,45 @@ fn key_rollback_selects_the_latest_different_value() {
 }
 
 #[test]
+fn key_rollback_selects_a_value_that_lost_a_conflict() {
+    let [mut a, mut b] = ["a", "b"].map(Replica::new);
+    a.set("k", "ancient");
+    repair(&mut a.store, &mut b.store);
+    a.set("k", "good");
+    b.set("k", "bad");
+    repair(&mut b.store, &mut a.store);
+    assert_eq!(a.previous("k"), Ok("\"good\"".into()));
+}
+
+#[test]
+fn delete_loses_a_conflict_only_from_the_time_of_the_concurrent_value() {
+    let [mut a, mut b] = ["a", "b"].map(Replica::new);
+    for name in ["later", "earlier"] {
+        a.set(name, "old");
+    }
+    repair(&mut a.store, &mut b.store);
+    b.set("earlier", "concurrent");
+    for name in ["later", "earlier"] {
+        a.delete(name);
+    }
+    let before = now();
+    b.set("later", "concurrent");
+    repair(&mut a.store, &mut b.store);
+    repair(&mut b.store, &mut a.store);
+    let rumor = a.set("earlier", "new");
+    b.receive(&a.store, rumor);
+    for replica in [&a, &b] {
+        assert_eq!(replica.plan(before).expect("no gap"), ["earlier=concurrent", "later deleted"]);
+    }
+}
+
+#[test]
 fn evicted_or_purged_history_never_makes_a_rollback_delete_a_key() {
     let mut a = Replica::open(store("a"), None, SMALL);
     a.set("kept", "1");
     let before = now();
     a.set("kept", "2");
+    assert_eq!(a.history.stats().evicted_keys, 0);
     a.purge("kept");
     assert_eq!(a.plan(before).expect("no gap"), ["kept: purged"]);
 
@@ -406,6 +440,7 @@ fn evicted_or_purged_history_never_makes_a_rollback_delete_a_key() {
         a.set(&format!("other/{number}"), "2");
     }
     assert_eq!(a.plan(before), Err(HistoryError::Gap { key: "evicted".into() }));
+    assert!(a.history.stats().evicted_keys > 0);
 
     a.delete("evicted");
     (0..1_000).for_each(|number| drop(a.set(&format!("other/{number}"), "3")));

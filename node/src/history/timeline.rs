@@ -66,10 +66,7 @@ impl Timeline {
     /// Returns the state at `at_us`. The history must contain every delete since then.
     pub(super) fn at(&self, at_us: u64) -> Past<'_> {
         let (earlier, later) = self.versions.split_at(self.versions.partition_point(|it| it.at_us <= at_us));
-        // A delete that lost against a concurrent value did not remove the key.
-        let earlier =
-            earlier.iter().rfind(|version| !(version.is_lost && version.content == Content::Delete));
-        match (earlier, later.first()) {
+        match (winner(earlier), later.first()) {
             (_, None) => Past::Unchanged,
             (_, Some(next)) if next.has_gap => Past::Unknown,
             (Some(version), _) if version.content == Content::Ttl => Past::Ttl,
@@ -85,4 +82,16 @@ impl Timeline {
     fn follows_unrecorded(&self, version: &Version) -> bool {
         matches!(version.previous, Previous::Id(id) if self.versions.iter().all(|other| other.id != id))
     }
+}
+
+/// Returns the version that reads would return if `versions` were all the writes.
+fn winner(versions: &[Version]) -> Option<&Version> {
+    let last = versions.last()?;
+    // A delete loses against a concurrent value, but only from the time of that value. The values that the delete
+    // replaced ended when it arrived at the latest.
+    let outlives = |version: &&Version| {
+        version.content == Content::Value && (version.is_live() || version.ended_us > last.ended_us)
+    };
+    let is_lost_delete = last.is_lost && last.content == Content::Delete;
+    versions.iter().filter(|_| is_lost_delete).rfind(outlives).or(Some(last))
 }

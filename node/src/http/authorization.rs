@@ -181,7 +181,7 @@ impl Permissions {
     pub(super) fn narrow(&self, prefix: &str) -> Result<Vec<String>, Failure> {
         let prefixes = self.scope.narrow(prefix);
         if prefixes.is_empty() {
-            Err(self.outside_scope("the prefix is outside the token's scope"))
+            Err(self.outside_scope("the requested keys are outside the token's scope"))
         } else {
             Ok(prefixes)
         }

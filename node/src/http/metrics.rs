@@ -121,10 +121,12 @@ fn render(
         "Number of writes that the store has seen.",
         engine.state().version().writes,
     )?;
-    if let Some((bytes, since_us)) = driver.history.as_ref().map(|history| history.extent()) {
-        page.gauge("history_memory_bytes", "Estimated memory use of the history.", bytes as u64)?;
+    if let Some(history) = driver.history.as_ref().map(|history| history.stats()) {
+        page.gauge("history_memory_bytes", "Estimated memory use of the history.", history.bytes)?;
         let help = "Unix time before which this node refuses a prefix rollback.";
-        page.gauge("history_start_time_seconds", help, since_us.div_ceil(1_000_000))?;
+        page.gauge("history_start_time_seconds", help, history.since_us.div_ceil(1_000_000))?;
+        let help = "Keys whose earlier versions were all evicted because the history was full.";
+        page.counter("history_evicted_keys_total", help, history.evicted_keys)?;
     }
     if let Some(disk) = driver.listener.disk.as_ref().map(DiskWatch::view) {
         page.counter("disk_commits_total", "Commits to the data directory.", disk.commits)?;

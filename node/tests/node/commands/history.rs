@@ -69,6 +69,17 @@ fn refused_prefix_rollback_names_a_usable_time() {
 }
 
 #[test]
+fn prefix_rollback_warns_if_members_are_unreachable() {
+    let node = Fixture::new("rollback-isolated", "");
+    let mut peer = node.peer("rollback-peer", "");
+    let warning = || node.run("rumormill rollback --prefix app/ --to 0s 2>&1 >/dev/null");
+    assert_eq!(warning(), "");
+    peer.node.running.kill();
+    node.node.holds("rollback-peer", "down");
+    assert!(warning().starts_with("warning: this node cannot reach 1 member,"));
+}
+
+#[test]
 fn errors_name_the_cause_and_the_next_step() {
     let node = Fixture::new("history-errors", "");
     node.run(
@@ -93,11 +104,14 @@ fn errors_name_the_cause_and_the_next_step() {
 fn surprising_results_have_a_note_on_stderr() {
     let node = Fixture::new("history-notes", "");
     node.run("rumormill set app/a 1; rumormill set app/a 2; rumormill set gone 1; rumormill del gone");
+    node.run("rumormill set leased 1; rumormill set leased 2 --ttl-ms 600000");
     let stderr = |command: &str| node.run(&format!("rumormill {command} 2>&1 >/dev/null"));
     let note = stderr("history --prefix app/ --limit 1");
     let (_, before) = note.split_once("older changes exist; list them with ").expect("a note");
     assert!(node.run(&format!("rumormill history --prefix app/ {before}")).ends_with("\"1\"\n"));
     for (command, part) in [
+        ("history app/a --limit 1", "a higher --limit"),
+        ("history leased", "a value with a TTL has replaced"),
         ("history app/a --purge --yes", "keeps the current value"),
         ("history typo --purge --yes", "check the key's name"),
         ("token --prefix 'app/*'", "ordinary characters"),

@@ -249,7 +249,7 @@ async fn listings_and_cursors_depend_only_on_the_scope() {
     for route in ["keys", "watch"] {
         for prefix in ["apple", "rumormill:", "app%252F"] {
             let response = fixture.send("GET", &format!("/api/v1/{route}?prefix={prefix}"), &[], "").await;
-            check_problem(&response, 403, "scope", "the prefix is outside");
+            check_problem(&response, 403, "scope", "the requested keys are outside");
         }
     }
     // A long listing is streamed in batches.

@@ -171,13 +171,19 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
                     Some(_) => true,
                     None => false,
                 };
+                let is_forbidden =
+                    error.downcast_ref().and_then(ClientError::status).is_some_and(|status| status == 403);
                 let error = error.downcast::<ClientError>().map_or_else(|other| other, explain);
                 if ends {
                     let changed = written + replaced;
-                    let step =
-                        if key.starts_with(REVOKED_PREFIX) { "failed to restore a revocation: " } else { "" };
+                    let what = if key.starts_with(REVOKED_PREFIX) {
+                        "a revocation".to_owned()
+                    } else {
+                        format!("'{key}'")
+                    };
+                    let how = if is_forbidden { "with another token" } else { "again" };
                     bail!(
-                        "{step}{error}; {changed} of {all} keys were written; run the command again to resume"
+                        "failed to restore {what}: {error}; {changed} of {all} keys were written; run the command {how} to resume"
                     );
                 }
                 refused += 1;

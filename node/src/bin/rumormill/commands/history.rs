@@ -11,6 +11,7 @@ use rumormill_api::history::{
     ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackChange, RollbackView,
     VersionState, VersionView,
 };
+use rumormill_core::Status;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::history::HistoryError;
 use time::OffsetDateTime;
@@ -35,7 +36,7 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
             return print_json(&purge);
         }
         return print(&format!(
-            "purged {} of '{key}'; the other nodes follow\n",
+            "purged {} of '{key}'; the other nodes purge theirs when they receive this request\n",
             count(purge.purged, "version")
         ));
     }
@@ -51,7 +52,17 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
         };
         return Err(Exit::missing(format!("this node has no versions of '{key}'; {hint}")));
     }
-    if args.target.json { print_json(&history) } else { print_versions(&history.versions) }
+    if args.target.json {
+        return print_json(&history);
+    }
+    print_versions(&history.versions)?;
+    if history.versions.len() == args.limit as usize {
+        eprintln!("note: older versions may exist; list them with a higher --limit");
+    }
+    if history.versions.iter().all(|version| version.state != VersionState::Current) {
+        eprintln!("note: a value with a TTL has replaced these versions, and such values have no history");
+    }
+    Ok(())
 }
 
 async fn changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
@@ -133,17 +144,18 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     let mut request = PrefixRollback::default();
     request.prefix = args.prefix.clone().unwrap_or_default();
     (request.to_us, request.dry_run) = (resolve(client, to).await?, true);
-    if let Time::At(at_us) = to {
-        let now_us = resolve(client, Time::Ago(0)).await?;
-        if at_us > now_us {
-            let now = timestamp(now_us);
-            return Err(Exit::usage(format!(
-                "--to: the time is in the future; the node's clock shows {now}"
-            )));
-        }
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    if request.to_us > status.at_us {
+        let now = timestamp(status.at_us);
+        return Err(Exit::usage(format!("--to: the time is in the future; the node's clock shows {now}")));
     }
     let planned = send_prefix_rollback(client, &request).await?;
     print_plan(&planned, args)?;
+    if let Some(reason) = isolation(&status, request.to_us) {
+        eprintln!(
+            "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
+        );
+    }
     if args.dry_run || planned.changes.is_empty() {
         return Ok(planned);
     }
@@ -161,6 +173,19 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     // Without a confirmation there is no plan to hold to, and a key that changes constantly must not block it.
     (request.dry_run, request.plan) = (false, (!args.yes).then_some(planned.plan));
     send_prefix_rollback(client, &request).await
+}
+
+/// Returns the reason that the node may be missing writes from before `to_us` without knowing it.
+fn isolation(status: &StatusView, to_us: u64) -> Option<String> {
+    let members = |status_of| u64::from(status.members.get(&status_of).copied().unwrap_or(0));
+    let unreachable = members(Status::Suspect) + members(Status::Down);
+    let has_restarted = to_us < status.at_us.saturating_sub(status.uptime_ms * 1_000);
+    if unreachable > 0 {
+        Some(format!("this node cannot reach {}", count(unreachable, "member")))
+    } else {
+        (has_restarted && members(Status::Alive) <= 1)
+            .then(|| "this node has restarted since that time and knows no other node".to_owned())
+    }
 }
 
 async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyhow::Result<RollbackView> {
