@@ -15,6 +15,8 @@ pub struct Cluster {
     pub name_chars_max: usize,
     /// For a live cluster, the node to which the dashboard is connected.
     pub observer: Option<u32>,
+    /// The nodes that need attention. They are labelled even if there is no space for all labels.
+    pub flagged: Vec<u32>,
     /// For a live cluster, the connections that the nodes report.
     pub connections: Vec<(u32, u32)>,
     pub tree: Option<BroadcastTree>,
@@ -58,8 +60,9 @@ impl Figure {
             ViewKind::Zones => zones(&cluster, size),
             ViewKind::Matrix | ViewKind::Sequence | ViewKind::Table | ViewKind::Writes => Self::default(),
         };
-        let first = cluster.observer.filter(|_| view_kind.has_positions());
-        let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, first);
+        let first = cluster.flagged.iter().copied().chain(cluster.observer);
+        let first: Vec<u32> = first.filter(|_| view_kind.has_positions()).collect();
+        let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, &first);
         Self { names, cluster, made_for: (view_kind, size), ..figure }
     }
 

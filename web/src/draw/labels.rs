@@ -62,11 +62,11 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
 }
 
 /// Returns the centre and text of each node label that fits without overlap, shortened to at most `most`
-/// characters. The label of node `first` is placed before all others.
-pub fn beside(layout: &Layout, names: &[String], most: usize, first: Option<u32>) -> Vec<(Point, String)> {
+/// characters. The labels of the nodes in `first` are placed before all others.
+pub fn beside(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> Vec<(Point, String)> {
     let names = cut(names, most.min(room(layout)));
     let mut places = layout.names();
-    if let Some(first) = first {
+    for &first in first.iter().rev() {
         let named = places.iter().position(|(_, node)| *node == first).map(|at| places.remove(at));
         let on_ring = || (layout.shape == Shape::Ring).then(|| (layout.label(first), first));
         places.splice(0..0, named.or_else(on_ring));
@@ -159,7 +159,7 @@ mod tests {
         let names = ["n1", "n2", "rumorm", "n4", "n5"].map(str::to_owned);
         let tree = Layout::tree(5, Tree { arity: 2, cycles: false }, 560.0, 400.0);
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
-            let words = beside(&layout, &names, CHARS_MAX, None);
+            let words = beside(&layout, &names, CHARS_MAX, &[]);
             assert_eq!(words.len(), 5, "{:?}", layout.shape);
             for (place, name) in words {
                 let near = (0..5).min_by(|a, b| {
@@ -177,7 +177,7 @@ mod tests {
             for (width, height) in [(560.0, 560.0), (340.0, 400.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 for layout in [ring(&names, width, height), Layout::grid(count as u32, width, height), tree] {
-                    let words = beside(&layout, &names, CHARS_MAX, None);
+                    let words = beside(&layout, &names, CHARS_MAX, &[]);
                     for (at, (place, name)) in words.iter().enumerate() {
                         let half = half_px(name);
                         assert!(
@@ -208,7 +208,7 @@ mod tests {
                 let level = Layout::by_parents(&vec![None; count], width, height);
                 let ring = ring(&cut(&names, 12), width, height);
                 for layout in [ring, Layout::grid(count as u32, width, height), tree, level] {
-                    let words = beside(&layout, &names, 12, Some(1));
+                    let words = beside(&layout, &names, 12, &[1]);
                     for (place, name) in &words {
                         let half = half_px(name);
                         assert!(

@@ -52,6 +52,7 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
         names: rows.iter().map(|row| row.id.as_str().to_owned()).collect(),
         name_chars_max: 16,
         observer,
+        flagged: (0..).zip(rows).filter(|(_, row)| row.needs_attention()).map(|(at, _)| at).collect(),
         connections: connections(view, rows),
         tree,
         tree_order: nodes.into_iter().chain(clients).map(|at| (at, forwards(at))).collect(),

@@ -51,6 +51,19 @@ fn every_member_is_placed_inside_the_canvas() {
 }
 
 #[test]
+fn failed_members_are_labelled_in_a_crowded_ring() {
+    for failed in 40..44 {
+        let status = |at| if at == failed { Status::Down } else { Status::Alive };
+        let view = view((0..100).map(|at| member(&format!("n{at}"), status(at))));
+        let labels = figure(&view, ViewKind::Ring, (390.0, 300.0)).names;
+        assert!(
+            labels.len() < 50 && labels.iter().any(|(_, name)| *name == format!("n{failed}")),
+            "{labels:?}"
+        );
+    }
+}
+
+#[test]
 fn tree_follows_the_engines_order_and_skips_members_that_do_not_forward() {
     let tab = MemberView { address: None, ..member("b-tab", Status::Alive) };
     let view =

@@ -189,6 +189,11 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
     let details =
         report.and_then(|report| report.details.as_ref()).filter(|it| it.generation == seen.generation);
     let running = details.filter(|_| health.is_up());
+    let queried = running.zip(report).map(|(Details { store, .. }, report)| StoreSample {
+        at_us: clock_us.saturating_sub(now_ms.saturating_sub(report.at_ms) * 1_000),
+        writes: store.version,
+        hash: &store.hash,
+    });
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
@@ -201,7 +206,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
             _ if !health.is_up() => SyncStatus::Unknown,
             Some(SyncState::Incomplete) => SyncStatus::Incomplete,
             Some(SyncState::Syncing) => SyncStatus::Syncing,
-            _ => sync_status(seen, view),
+            _ => sync_status(seen, queried, view),
         },
         peers: match own {
             Some(own) => {
@@ -230,15 +235,31 @@ fn warning(details: &Details) -> Option<String> {
         .or_else(|| capacity.map(|capacity| format!("Store is {}% full", capacity.used_percent)))
 }
 
-fn sync_status(member: &MemberView, view: &View) -> SyncStatus {
+/// The state of a member's store at some time.
+#[derive(Clone, Copy)]
+struct StoreSample<'a> {
+    /// The time on the connected node's clock, in microseconds.
+    at_us: u64,
+    writes: u64,
+    hash: &'a str,
+}
+
+/// Compares the connected node's store with the latest sample of a member's store. The connected node takes
+/// samples over its peer connections, but may have no connection to spare in a large cluster. `queried` is the
+/// sample from the dashboard's own query.
+fn sync_status(member: &MemberView, queried: Option<StoreSample<'_>>, view: &View) -> SyncStatus {
     if member.is_self || view.has_same_writes(member) {
         return SyncStatus::InSync;
     }
     // A node hides its hash from a scoped token.
     let own = view.status.as_ref().map(|status| &status.store).filter(|store| !store.hash.is_empty());
-    let (Some(report), Some(own)) = (&member.report, own) else { return SyncStatus::Unknown };
-    let settled = view.writes_at(report.at_us.saturating_sub(REPLICATION_US));
-    match report.version {
+    let reported =
+        member.report.as_ref().map(|it| StoreSample { at_us: it.at_us, writes: it.version, hash: &it.store });
+    let sample = queried.into_iter().chain(reported).max_by_key(|sample| sample.at_us);
+    let (Some(sample), Some(own)) = (sample, own) else { return SyncStatus::Unknown };
+    let settled = view.writes_at(sample.at_us.saturating_sub(REPLICATION_US));
+    match sample.writes {
+        _ if sample.hash == own.hash => SyncStatus::InSync,
         writes if writes < settled => SyncStatus::Behind(own.version.saturating_sub(writes)),
         _ if settled != own.version => SyncStatus::Replicating,
         writes if writes > own.version => SyncStatus::Ahead(writes - own.version),
@@ -280,6 +301,24 @@ mod tests {
         ];
         let labels: Vec<_> = rows(&view(members), 1_000).iter().map(|row| row.sync.label()).collect();
         assert_eq!(labels, ["in sync", "in sync", "2 writes behind", "1 write ahead", "diverged", "unknown"]);
+    }
+
+    #[test]
+    fn queried_status_replaces_a_missing_or_older_report() {
+        let (old_us, new_us) = (5 * SECOND_US, 11 * SECOND_US);
+        let members =
+            vec![own("a"), member("b", Status::Alive), reported("c", 3, old_us), reported("d", 3, new_us)];
+        let mut view = view(members);
+        for (name, writes) in [("b", 5), ("c", 4), ("d", 4)] {
+            let id = NodeId::new(name).expect("a valid name");
+            let mut json = serde_json::to_value(status(name, writes)).expect("a status serialises");
+            json["generation"] = view.members.get(&id).expect("a member").view.generation.0.into();
+            let report = view.queries.reports.or_default(id);
+            (report.details, report.at_ms) =
+                (Some(serde_json::from_value(json).expect("valid details")), 1_000);
+        }
+        let labels: Vec<_> = rows(&view, 1_000).iter().map(|row| row.sync.label()).collect();
+        assert_eq!(labels, ["in sync", "in sync", "1 write behind", "2 writes behind"]);
     }
 
     #[test]

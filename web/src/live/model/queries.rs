@@ -11,7 +11,7 @@ use crate::live::model::state::View;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
-    MemberView, PeerQuery, SeenView, SyncView,
+    MemberView, PeerQuery, SeenView, StoreView, SyncView,
 };
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Generation, NodeId, Status, Writer};
@@ -60,6 +60,7 @@ pub struct Details {
     pub generation: Generation,
     pub version: String,
     pub uptime_ms: u64,
+    pub store: StoreView,
     pub sync: Option<SyncView>,
     pub capacity: Option<CapacityView>,
     pub disk: Option<DiskView>,

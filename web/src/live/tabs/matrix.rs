@@ -24,10 +24,11 @@ pub(super) fn matrix(screen: &Screen) -> Html {
     let mut columns: Vec<&NodeId> = known.into_iter().collect();
     let disputed = disputed(&reports, &columns);
     let (summary, is_cut) = (summary(&reports, &disputed), columns.len() > SIZE_MAX);
-    // If not all members fit, show those that the others disagree about first.
+    // If not all members fit, show those that the others disagree about first, and then those that are not up.
     sort_by(&mut columns, |a, b| {
-        let is_agreed = |id| is_cut && !disputed.contains(id);
-        is_agreed(a).cmp(&is_agreed(b)).then_with(|| natural_order(a.as_str(), b.as_str()))
+        let is_up = |id: &NodeId| view.members.get(id).is_some_and(|member| member.view.status.is_active());
+        let rank = |id: &NodeId| is_cut.then(|| (!disputed.contains(&id), is_up(id)));
+        rank(a).cmp(&rank(b)).then_with(|| natural_order(a.as_str(), b.as_str()))
     });
     columns.truncate(SIZE_MAX);
     let row = |(id, report): &(&NodeId, &Report)| {

@@ -52,6 +52,11 @@ fn figures(screen: &Screen) -> Html {
         "–".into()
     };
     let lags = screen.rows.iter().any(|row| row.sync < SyncStatus::Unknown);
+    // A node whose state is not known yet must not look as if it were out of sync.
+    let known =
+        screen.rows.iter().filter(|row| row.health.is_up() && row.sync != SyncStatus::Unknown).count();
+    let sync_label =
+        if known == summary.nodes_up { "running nodes in sync" } else { "checked nodes in sync" };
     let sync_tone =
         if lags { Tone::Warn } else { good_if(summary.nodes_in_sync == summary.nodes_up, Tone::Still) };
     html! {
@@ -59,7 +64,7 @@ fn figures(screen: &Screen) -> Html {
             { figure(Tab::Nodes, "nodes", "nodes up", of(summary.nodes_up, summary.nodes), good_if(summary.nodes_up == summary.nodes, Tone::Bad)) }
             { figure(Tab::Services, "instances", "instances passing", of(instances.passing, instances.total()),
                 tone(instances.severity(), good_if(instances.total() > 0, Tone::Still))) }
-            { figure(Tab::Nodes, "sync", "running nodes in sync", of(summary.nodes_in_sync, summary.nodes_up), sync_tone) }
+            { figure(Tab::Nodes, "sync", sync_label, of(summary.nodes_in_sync, known), sync_tone) }
             { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(worst.unwrap_or(Severity::Info), Tone::Good)) }
         </div>
     }
