@@ -272,7 +272,7 @@ fn backup_of_every_kind_restores_into_another_cluster() {
     let restored = output(&["restore", &file, "--url", &new.url]);
     let stderr_text = text(&restored.stderr);
     assert_eq!(restored.status.code(), Some(1), "{stderr_text}");
-    for part in ["'visits'", "is a counter", "1 keys could not be written"] {
+    for part in ["'visits'", "is a counter", "1 key could not be written"] {
         assert!(stderr_text.contains(part), "{stderr_text}");
     }
     assert_eq!(new.request(&["get", "late"])["value"], 1, "the rest is restored");

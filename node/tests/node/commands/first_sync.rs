@@ -172,7 +172,7 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
         fails(&["backup", "--url", &url], 1, &["the node is incomplete", "--force"]);
         fails(&["restore", &backup, "--url", &url], 1, &["the node is incomplete", "--force"]);
         assert!((1..KEYS).contains(&succeeds(&["backup", "--force", "--url", &url]).lines().count()));
-        assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 keys written"));
+        assert!(succeeds(&["restore", &backup, "--force", "--url", &url]).starts_with("1 key written"));
         assert_eq!(succeeds(&["accept-loss", "--url", &url]), "the node is synced\n");
     });
     assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);

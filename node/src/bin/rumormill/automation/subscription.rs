@@ -58,21 +58,22 @@ pub(crate) enum Update {
 
 /// Watches the keys under `prefix` and passes each update to `emit`. Returns only on an error that retrying
 /// cannot fix.
-pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Update)) -> anyhow::Error {
+pub(crate) async fn keys(prefix: &str, target: &Target, mut emit: impl FnMut(Update)) -> anyhow::Error {
     let path = format!("watch?prefix={}&last_event_id=0", query_value(prefix));
     let mut snapshot = None;
     let on_event = |event, stream: &WatchStream| {
         match (event, &mut snapshot) {
             (None, _) => snapshot = Some(Mirror::default()),
             (Some(event), Some(snapshot)) => snapshot.apply(Update::Change(event)),
-            (Some(event), None) => tell(Update::Change(event)),
+            (Some(event), None) => emit(Update::Change(event)),
         }
         // The first event ID marks the end of the snapshot.
         if let Some(snapshot) = snapshot.take_if(|_| stream.last_event_id().is_some()) {
-            tell(Update::Snapshot(snapshot));
+            emit(Update::Snapshot(snapshot));
         }
     };
-    events(&path, target, on_event).await
+    let error = events(&path, target, on_event).await;
+    if prefix.is_empty() { error } else { error.context(format!("failed to watch the prefix '{prefix}'")) }
 }
 
 /// Watches `watch/{path}`, a stream in which every event is a complete value, and passes each value to
@@ -80,9 +81,9 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut tell: impl FnMut(Upd
 pub(crate) async fn values<T: DeserializeOwned>(
     path: &str,
     target: &Target,
-    mut tell: impl FnMut(T),
+    mut emit: impl FnMut(T),
 ) -> anyhow::Error {
-    events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut tell)).await
+    events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut emit)).await
 }
 
 /// Watches the members and services and passes each view to `emit`. Returns only on an error that retrying cannot
@@ -111,7 +112,7 @@ pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> a
 async fn events<T: DeserializeOwned>(
     path: &str,
     target: &Target,
-    mut tell: impl FnMut(Option<T>, &WatchStream),
+    mut emit: impl FnMut(Option<T>, &WatchStream),
 ) -> anyhow::Error {
     let mut was_connected = false;
     loop {
@@ -126,7 +127,7 @@ async fn events<T: DeserializeOwned>(
                 log_recovery();
                 loop {
                     match stream.next_as().await {
-                        Ok(Some(event)) => tell(event, &stream),
+                        Ok(Some(event)) => emit(event, &stream),
                         Ok(None) => break format!("{} closed the watch stream", target.url),
                         Err(error) => break error.to_string(),
                     }

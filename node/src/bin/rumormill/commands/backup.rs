@@ -1,7 +1,9 @@
 //! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
 //! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
 
-use super::connect::{CONCURRENCY, Method, client, explain, list, print_json, wait_for_sync};
+use super::connect::{
+    CONCURRENCY, Method, client, count, explain, list, narrowing_scope, print_json, wait_for_sync,
+};
 use crate::args::{BackupArgs, RestoreArgs};
 use crate::support::exit::Exit;
 use crate::support::input;
@@ -86,10 +88,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     // On a terminal, the output itself shows the progress.
     let progress = (!stdout().is_terminal()).then(|| Progress::start("backing up", None));
     let before = wait_for_sync(&client, "back up", args.force).await?;
-    let scope = before.extension.scope;
-    if let Some(scope) = &scope
-        && !scope.iter().any(|prefix| args.prefix.starts_with(prefix))
-    {
+    if let Some(scope) = narrowing_scope(&before, &args.prefix) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
     let export = |keys: Vec<EntryView>| {
@@ -104,7 +103,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     };
     let mut revocations = Vec::new();
     // A scoped token cannot read revocations.
-    if args.revocations || scope.is_none() {
+    if args.revocations || before.extension.scope.is_none() {
         list(&client, REVOKED_PREFIX, |keys: Vec<EntryView>| {
             revocations.extend(keys);
             Ok(())
@@ -199,16 +198,16 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         }
         print_json(&counts)?;
     } else {
-        let were = if *dry_run { "keys would be written" } else { "keys written" };
+        let were = if *dry_run { "would be written" } else { "written" };
         let others = if *overwrite {
             format!("{replaced} replaced; {kept} unchanged")
         } else {
-            format!("{kept} existing keys kept")
+            format!("{} kept", count(kept as u64, "existing key"))
         };
-        print(&format!("{written} {were}; {others}; {ended} expired\n"))?;
+        print(&format!("{} {were}; {others}; {ended} expired\n", count(written as u64, "key")))?;
     }
     if refused > 0 {
-        bail!("{refused} keys could not be written; see the warnings above");
+        bail!("{} could not be written; see the warnings above", count(refused as u64, "key"));
     }
     Ok(())
 }

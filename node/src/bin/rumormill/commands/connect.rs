@@ -64,6 +64,11 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
     }
 }
 
+/// Returns the token's scope if it hides some of the keys with the prefix.
+pub(crate) fn narrowing_scope<'a>(status: &'a ExtendedStatus, prefix: &str) -> Option<&'a [String]> {
+    status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|it| prefix.starts_with(it)))
+}
+
 /// Waits briefly until the node has a complete store, and returns its status.
 ///
 /// With `force`, a node that is ready but still missing data is accepted.

@@ -179,10 +179,13 @@ fn commands_work_with_a_scoped_token() {
     fixture.fails(&as_bot("rumormill get apple"), 1, "outside the token's scope");
     fixture.fails(&as_bot("rumormill backup --revocations"), 1, "outside the token's scope");
     assert!(fixture.run(&as_bot("rumormill status")).contains("limited to 'app/', 'web/'"));
-    assert_eq!(fixture.run(&as_bot("rumormill del --prefix app --yes")), "1 key deleted\n");
-    assert!(fixture.run(&as_bot("rumormill restore backup")).starts_with("1 keys written"));
+    assert_eq!(fixture.run(&as_bot("rumormill del --prefix app --yes 2> log")), "1 key deleted\n");
+    assert!(fixture.read("log").contains("outside the token's scope will not be deleted"));
+    assert!(fixture.run(&as_bot("rumormill restore backup")).starts_with("1 key written"));
     fixture.write("template", "{{ keys('') | length }}");
     assert_eq!(fixture.run(&as_bot("rumormill render template -")).trim(), "2");
+    fixture.write("template", "{{ key('apple') }}");
+    fixture.fails(&as_bot("rumormill render template -"), 1, "'apple'");
     assert_eq!(key_count(&fixture, ""), 3);
 }
 

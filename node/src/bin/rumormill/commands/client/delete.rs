@@ -2,7 +2,7 @@
 
 use crate::args::Target;
 use crate::commands::connect::{
-    CONCURRENCY, Method, client, count, explain, list, print_json, wait_for_sync,
+    CONCURRENCY, Method, client, count, explain, list, narrowing_scope, print_json, wait_for_sync,
 };
 use crate::support::output::print;
 use crate::support::terminal::{Progress, confirm};
@@ -13,6 +13,7 @@ use rumormill_node::client::{Client, ClientError, key_path};
 use rumormill_node::write::OWN_PREFIX;
 use serde::Deserialize;
 use serde_json::json;
+use tracing::warn;
 
 /// Maximum number of keys that are listed before the confirmation prompt.
 const SHOWN_MAX: usize = 10;
@@ -71,8 +72,10 @@ async fn names(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec
     struct Named {
         key: String,
     }
+    if let Some(scope) = narrowing_scope(&wait_for_sync(client, "delete a prefix", force).await?, prefix) {
+        warn!(target: "rumormill::del", ?scope, "keys outside the token's scope will not be deleted");
+    }
     let progress = Progress::start("listing", None);
-    wait_for_sync(client, "delete a prefix", force).await?;
     let mut keys = Vec::new();
     list(client, prefix, |entries: Vec<Named>| {
         progress.advance(entries.len());
