@@ -66,6 +66,10 @@ impl Incidents {
         match event {
             Event::Member { id, status, was, .. } => {
                 self.last_inactive = (!status.is_active()).then(|| id.clone());
+                // Closing or reloading a browser client's tab is routine.
+                if members.member(id).is_some_and(|it| it.address.is_none() && it.services().is_empty()) {
+                    return;
+                }
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
                 let is_trouble = !matches!(status, Status::Alive | Status::Joining);
                 let run = Run::of(members.member(id));
@@ -231,6 +235,24 @@ impl Incidents {
 mod tests {
     use super::*;
 
+    fn address() -> Option<rumormill_core::Address> {
+        rumormill_core::Address::new("ws://c/gossip").ok()
+    }
+
+    #[test]
+    fn browser_client_has_no_incidents() {
+        let (mut incidents, id) = (Incidents::default(), NodeId::new("tab").expect("valid"));
+        let member = Member::new(id.clone(), Generation(1), Status::Down, None);
+        let event = Event::Member {
+            id,
+            incarnation: member.incarnation,
+            status: Status::Down,
+            was: Some(Status::Suspect),
+        };
+        incidents.on_event(&event, &[member].into_iter().collect(), Instant::ZERO);
+        assert_eq!(views(&incidents), []);
+    }
+
     fn views(incidents: &Incidents) -> Vec<IncidentView> {
         incidents.list().incidents.into_iter().map(|it| it.base).collect()
     }
@@ -239,7 +261,7 @@ mod tests {
     fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
         let (id, mut was) = (NodeId::new(name).expect("valid"), None);
         for (at, (run, status)) in (0..).zip(course) {
-            let member = Member::new(id.clone(), Generation(*run), *status, None);
+            let member = Member::new(id.clone(), Generation(*run), *status, address());
             let event = Event::Member {
                 id: id.clone(),
                 incarnation: member.incarnation,
@@ -308,7 +330,7 @@ mod tests {
     fn member_incident_names_the_services_of_the_generation_that_failed() {
         let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
         let mut update = |generation, status, service: &str, is_member_event| {
-            let mut member = Member::new(id.clone(), Generation(generation), status, None);
+            let mut member = Member::new(id.clone(), Generation(generation), status, address());
             member.metadata.services = [Service::new(service)].into();
             let event = match is_member_event {
                 true => Event::Member {
@@ -376,7 +398,7 @@ mod tests {
         for (status, health) in
             [(Alive, Down), (Alive, Up), (Alive, Down), (Status::Down, Down), (Alive, Down)]
         {
-            let members = [Member::new(node.clone(), Generation(1), status, None)].into_iter().collect();
+            let members = [Member::new(node.clone(), Generation(1), status, address())].into_iter().collect();
             let event = Event::Service {
                 node: node.clone(),
                 name: "web".into(),
@@ -392,7 +414,7 @@ mod tests {
     #[test]
     fn failure_before_a_successful_link_is_not_the_reason() {
         let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
-        let member = Member::new(id.clone(), Generation(1), Status::Suspect, None);
+        let member = Member::new(id.clone(), Generation(1), Status::Suspect, address());
         let (incarnation, status) = (member.incarnation, member.status);
         let members = [member].into_iter().collect();
         for event in [
@@ -410,7 +432,7 @@ mod tests {
         let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
         for (run, health) in [(1, Some(Health::Down)), (2, None), (2, Some(Health::Down)), (2, None)] {
             let members =
-                [Member::new(node.clone(), Generation(run), Status::Alive, None)].into_iter().collect();
+                [Member::new(node.clone(), Generation(run), Status::Alive, address())].into_iter().collect();
             let event = Event::Service { node: node.clone(), name: "web".into(), health, reason: "".into() };
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
@@ -421,7 +443,7 @@ mod tests {
     #[test]
     fn brief_member_outage_opens_no_service_incident() {
         let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
-        let back = Member::new(id.clone(), Generation(2), Status::Alive, None);
+        let back = Member::new(id.clone(), Generation(2), Status::Alive, address());
         let (incarnation, members) = (back.incarnation, [back].into_iter().collect());
         for event in [
             Event::Member { id: id.clone(), incarnation, status: Status::Down, was: Some(Status::Suspect) },
