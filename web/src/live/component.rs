@@ -255,10 +255,15 @@ impl Component for Live {
         (self.rendered_ms, self.is_dirty) = (clock_ms(), false);
         if let Some(id) = self.focus.take_if(|id| page::has_element(id)) {
             page::focus(id);
+            // On a phone, the focus would scroll the status line and the tabs out of view.
+            if id == CONTENT_ID {
+                page::to_top();
+            }
         }
         // A link usually disappears with the page that contains it, and keyboard users would lose their place.
         if std::mem::take(&mut self.has_navigated) && ctx.props().active && page::is_focus_lost() {
             page::focus(CONTENT_ID);
+            page::to_top();
         }
         if let Some(status) = self.session.model.borrow().status.as_ref().filter(|_| ctx.props().active) {
             page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));

@@ -208,7 +208,7 @@ fn tab_bar(screen: &Screen) -> Html {
     let tab = |tab: Tab| {
         let (count, what) = match tab {
             Tab::Nodes => (screen.summary.nodes - screen.summary.nodes_up, "not up"),
-            Tab::Services => (screen.summary.instances.failing(), "failing"),
+            Tab::Services => (screen.summary.instances.failing(), "failing instances"),
             Tab::Events => (screen.view().queries.incidents.open().count(), "open"),
             _ => (0, ""),
         };

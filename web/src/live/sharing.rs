@@ -147,8 +147,8 @@ impl Live {
         html! {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
                 { part("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
-                { part("Files", "The graph as PNG, the nodes and the connected node’s traffic as CSV, and the nodes’ recent events \
-                    as a recording for Replay.", offers(&files, sharing.error.as_ref(), &on)) }
+                { part("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
+                    the nodes’ recent events as a recording for Replay.", offers(&files, sharing.error.as_ref(), &on)) }
             </Dialog>
         }
     }

@@ -1,5 +1,5 @@
-//! Finds the incidents in a recording: crashes, suspected or failed members, and service instances that are
-//! not passing. Reports of the same failure from several nodes count as one incident.
+//! Finds the incidents in a recording: crashes, members that are suspected, have failed or have left, and service
+//! instances that are not passing. Reports of the same failure from several nodes count as one incident.
 
 use crate::lab::wire::recording_summary::Incident;
 use rumormill_core::event::{Event, TraceEvent};
@@ -8,6 +8,9 @@ use rumormill_core::{Health, Incarnation, NodeId, Status, TraceRecord};
 
 /// Maximum number of incidents that are kept. A partition of a large cluster causes two for each node.
 const INCIDENTS_MAX: usize = 200;
+
+/// The output of a health check that has not run yet.
+const NOT_CHECKED: &str = "not checked yet";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
@@ -37,11 +40,14 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
                 let (severity, state) = match status {
                     Status::Suspect => (Severity::Warning, "suspected"),
                     Status::Down => (Severity::Critical, "down"),
+                    Status::Leaving | Status::Left => (Severity::Critical, "left"),
                     _ => (Severity::Healthy, ""),
                 };
                 let known = members.or_default(id);
                 if severity == Severity::Healthy {
-                    if matches!(was, Some(Status::Suspect | Status::Down)) || *incarnation > known.1 {
+                    if matches!(was, Some(Status::Suspect | Status::Down | Status::Leaving | Status::Left))
+                        || *incarnation > known.1
+                    {
                         *known = (severity, *incarnation);
                     }
                     continue;
@@ -55,10 +61,12 @@ pub(super) fn incidents(records: &[TraceRecord]) -> Vec<Incident> {
                 if was.is_none() {
                     continue;
                 }
-                (severity, format!("{id} {state}"))
+                // A leave takes the node's instances down as a failure does, but it is intended.
+                (if state == "left" { Severity::Warning } else { severity }, format!("{id} {state}"))
             }
             (TraceEvent::Node(Event::Service { node, name, health, reason }), _) => {
                 let (severity, state) = match health {
+                    _ if **reason == *NOT_CHECKED => continue,
                     Some(Health::Degraded) => (Severity::Warning, "degraded"),
                     Some(Health::Down) => (Severity::Critical, "down"),
                     Some(Health::Up) | None => (Severity::Healthy, ""),
@@ -123,6 +131,23 @@ mod tests {
         ];
         assert_eq!(found(events), ["0 c suspected", "2 c down"]);
         assert_eq!(found(vec![("c", TraceEvent::Crashed), ("a", suspect()), ("a", down())]), ["0 c crashed"]);
+    }
+
+    #[test]
+    fn leave_is_one_incident_and_a_pending_first_check_is_none() {
+        let pending = Event::Service {
+            node: id("c"),
+            name: "shop".into(),
+            health: Some(Health::Down),
+            reason: NOT_CHECKED.into(),
+        };
+        let events = vec![
+            TraceEvent::Node(pending),
+            member(1, Some(Status::Alive), Status::Leaving),
+            service(Health::Down),
+            member(1, Some(Status::Leaving), Status::Left),
+        ];
+        assert_eq!(found(events.into_iter().map(|event| ("a", event)).collect()), ["1 c left"]);
     }
 
     #[test]

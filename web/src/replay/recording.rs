@@ -501,7 +501,9 @@ fn without_messages(records: &[TraceRecord], epoch_us: Option<u64>) -> Vec<[Stri
         if is_message(&record.event) || at + 1 == records.len() {
             let at_us = record.at.as_micros();
             if at_us - before_us > long_us {
-                spans.push([before_us, at_us].map(|us| format_time(epoch_us, us)));
+                // This runs in the worker, which does not know the displayed time zone.
+                let zone = epoch_us.map(|_| format!(" {}", crate::format::zone())).unwrap_or_default();
+                spans.push([before_us, at_us].map(|us| format_time(epoch_us, us) + &zone));
             }
             before_us = at_us;
         }

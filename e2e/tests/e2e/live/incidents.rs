@@ -151,7 +151,11 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     let arguments = ["--insecure", "--name", "n3", "--join", &cluster.url(0)];
     let _restarted = Server::node(&free_address(), &arguments).await;
     open_tab(&browser, "events").await;
-    wait_for_row(&browser, &by_testid("live-incident"), &["n3", "Node down", "billing", "node restarted"])
-        .await;
+    wait_for_row(
+        &browser,
+        &by_testid("live-incident"),
+        &["n3", "Node down", "billing (no longer registered)", "node restarted"],
+    )
+    .await;
     browser.assert_quiet_console().await;
 }

@@ -174,6 +174,9 @@ async fn role_and_scope_limit_what_a_session_sees_and_does() {
     }
     submit_write(&browser, "register", "other/key", "x").await;
     wait_for_outcome(&browser, "rejected", "other/key").await;
+    let link = format!("#/live?node={}&tab=keys&key=billing/secret", address(&cluster, 0));
+    browser.script("location.hash = arguments[0]", vec![json!(link)]).await;
+    wait_for_text(&browser, "live-key-panel", &["outside the token’s scope"]).await;
     sign_out(&browser).await;
 
     sign_in(&browser, &shell("rumormill token --role read"), "role read").await;
@@ -191,6 +194,7 @@ async fn role_and_scope_limit_what_a_session_sees_and_does() {
     open_node("n4", "down").await;
     confirm(&browser, "live-forget").await;
     wait_for_member_count(&cluster, "left", 1).await;
+    wait_for_text(&browser, "live-node-details", &["has been forgotten"]).await;
     open_node("n3", "alive").await;
     confirm(&browser, "live-leave").await;
     wait_for_text(&browser, "live-node-heading", &["n3", "left"]).await;

@@ -36,6 +36,11 @@ pub struct Claims {
 }
 
 impl Claims {
+    /// Returns `true` if `key` is within the token's scope.
+    pub fn covers(&self, key: &str) -> bool {
+        self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| key.starts_with(prefix))
+    }
+
     /// Reads the claims of `token`. Returns `None` if it is not an access token.
     pub fn of(token: &str) -> Option<Self> {
         let fields: Vec<&str> = token.strip_prefix(TOKEN_PREFIX)?.split('.').collect();

@@ -61,9 +61,16 @@ pub struct Details {
     pub version: String,
     pub uptime_ms: u64,
     pub store: StoreView,
+    pub tuning: Gossip,
     pub sync: Option<SyncView>,
     pub capacity: Option<CapacityView>,
     pub disk: Option<DiskView>,
+}
+
+/// The gossip settings of a member that the dashboard checks.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+pub struct Gossip {
+    pub fanout: u32,
 }
 
 /// One member's view of the cluster and of itself.

@@ -40,6 +40,12 @@ impl Summary {
             counted(instances.total(), "instance", "instances")
         );
         let merges = view.queries.incidents.open().any(|incident| incident.view.state == "merged");
+        // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
+        let is_passive = |row: &MemberRow| {
+            let own = view.status.as_ref().filter(|_| row.is_self).map(|own| own.tuning.fanout == 0);
+            let details = || view.queries.reports.get(&row.id)?.details.as_ref();
+            row.health.is_up() && own.unwrap_or_else(|| details().is_some_and(|it| it.tuning.fanout == 0))
+        };
         let problems = [
             nodes(Severity::Critical, "down", &|row| row.health == Health::Down),
             (down > 0)
@@ -48,6 +54,7 @@ impl Summary {
             nodes(Severity::Warning, "suspected", &|row| row.health == Health::Suspect),
             (instances.failing() > 0).then_some((Severity::Warning, failing)),
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
+            nodes(Severity::Warning, "with fanout 0", &is_passive),
             nodes(Severity::Warning, "out of sync", &|row| row.sync < SyncStatus::Unknown),
         ];
         Self {
@@ -118,6 +125,17 @@ mod tests {
         check(&[alive], &[Check::Down], Severity::Critical, "1 service down · 1 of 1 instance failing");
         check(&[("b", Status::Suspect), down], &[], Severity::Critical, "c down · b suspected");
         check(&[("b", Status::Down), down], &[], Severity::Critical, "2 nodes down");
+    }
+
+    #[test]
+    fn disabled_gossip_is_a_problem() {
+        let (mut view, mut status) = (View::default(), status("a", 5));
+        status.tuning.fanout = 0;
+        view.apply(snapshot(1, status, vec![own("a")]), 1_000);
+        assert_eq!(
+            Summary::new(&view, &rows(&view, 1_000)).status(),
+            (Severity::Warning, "a with fanout 0".into())
+        );
     }
 
     #[test]

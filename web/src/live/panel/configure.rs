@@ -140,7 +140,7 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
                 <p class="field-error" role="alert" data-testid="live-config-error">{ text }</p>
             }
             <p><Button label="Apply" kind={ButtonKind::Primary} testid="live-config-apply" onclick={on.reform(|()| Msg::Apply)} /></p>
-            if !view.queries.configured.is_empty() {
+            if error.is_none() && !view.queries.configured.is_empty() {
                 <ul class="outcomes" aria-live="polite" data-testid="live-config-outcomes">
                     { for view.queries.configured.iter().map(|(member, outcome)| result(member, outcome.as_ref())) }
                 </ul>

@@ -112,7 +112,8 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let outcomes = view.requests.iter().take(OUTCOMES_MAX).enumerate().filter(is_listed);
     html! {
-        <form class="live-editor" {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
+        <form class="live-editor" hidden={screen.link.key.as_ref().is_some_and(|key| !screen.claims.covers(key))}
+            {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
             <div class="live-editor-row" hidden={!is_new}>
                 <div class="field">
                     <label class="field-label" for={KEY_FIELD_ID}>{ "Key" }</label>

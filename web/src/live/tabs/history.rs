@@ -14,8 +14,11 @@ use rumormill_core::Kind;
 use serde_json::json;
 use yew::prelude::*;
 
-/// The number of recent changes that are listed.
-const CHANGES: usize = 8;
+/// The number of the latest changes that are listed. The event table follows them.
+const LATEST_CHANGES: usize = 8;
+
+/// The number of changes on each page of older ones.
+const OLDER_CHANGES: usize = 30;
 
 /// Maximum number of versions of one key that are listed. `rumormill history` lists all of them.
 const VERSIONS_MAX: usize = 50;
@@ -82,7 +85,8 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
 pub(super) fn RecentChanges(ScreenProps { screen }: &ScreenProps) -> Html {
     let before_us = screen.link.before_us;
     let route = format!(
-        "history/changes?limit={CHANGES}{}",
+        "history/changes?limit={}{}",
+        if before_us.is_some() { OLDER_CHANGES } else { LATEST_CHANGES },
         before_us.map(|us| format!("&before_us={us}")).unwrap_or_default()
     );
     let api = screen.admin_api().filter(|_| screen.view().has_facts()).cloned();
@@ -197,7 +201,7 @@ fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: u
     let question = format!("Roll back {} to {}?", version.key, when(version.at_us, screen.now_us));
     html! {
         <Confirm label="Roll back" {question} testid={format!("live-rollback-{at}")} guard={current.id.clone()} {action}>
-            <p>{ "The rollback is a new write, which makes these changes on all nodes:" }</p>
+            <p>{ format!("The rollback writes version {} again, which makes these changes on all nodes:", version.id) }</p>
             { changes(Some(current), version) }
         </Confirm>
     }

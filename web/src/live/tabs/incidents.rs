@@ -2,7 +2,7 @@
 
 use crate::live::model::incident_log::Incident;
 use crate::live::model::link::{Link, Tab};
-use crate::live::model::services;
+use crate::live::model::services::{self, Service};
 use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of};
 use crate::live::screen::Screen;
 use crate::ui::Panel;
@@ -12,8 +12,9 @@ use yew::prelude::*;
 /// Maximum number of rows in the table.
 const ROWS_MAX: usize = 100;
 
-/// Maximum number of affected services that are named for one incident.
-const SERVICES_MAX: usize = 8;
+/// Maximum number of affected services that are named in an incident's summary, and in its table row.
+const SUMMARY_SERVICES_MAX: usize = 8;
+const ROW_SERVICES_MAX: usize = 32;
 
 /// Renders the incidents of one node, or of all nodes.
 pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
@@ -32,7 +33,7 @@ pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
                 <td>{ cells::severity(severity) }</td>
                 <td>{ node_link(screen, &incident.view.node) }</td>
                 <td class="live-event">{ event }</td>
-                <td>{ subject(screen, incident) }</td>
+                <td>{ subject(screen, incident, ROW_SERVICES_MAX) }</td>
                 <td>{ format!("{duration}{separator}{outcome}") }</td>
                 <td class="live-detail">
                     <p>{ reason(incident) }</p>
@@ -70,23 +71,31 @@ pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
             </p>
             <p class="muted">{ "Since " }{ cells::time(screen, view.since_us) }{ format!(" ({}). ", incident.duration(screen.now_us)) }{ changes_link(screen, incident) }</p>
             <p>{ reason(incident) }</p>
-            if has_services && view.state == "down" { <p>{ "Affects " }{ subject(screen, incident) }</p> }
+            if has_services && view.state == "down" { <p>{ "Affects " }{ subject(screen, incident, SUMMARY_SERVICES_MAX) }</p> }
         </li>
     }
 }
 
-/// Renders the affected instance, or the affected services of a node.
-fn subject(screen: &Screen, incident: &Incident) -> Html {
+/// Renders the affected instance, or up to `count` affected services of a node. The services that are now in the
+/// worst state come first.
+fn subject(screen: &Screen, incident: &Incident, count: usize) -> Html {
     let (view, node) = (screen.view(), &incident.view.node);
-    match incident.instance() {
-        Some(id) => instance_link(screen, node, id),
-        None if incident.is_open() && incident.view.service.is_none() => {
-            let services =
-                services::grouped(view.instances().iter().filter(|instance| instance.node == *node));
-            some_of(services.iter().map(|service| service_link(screen, service.name)), SERVICES_MAX)
-        }
-        None => some_of(incident.affected.iter().map(|name| service_link(screen, name)), SERVICES_MAX),
+    if let Some(id) = incident.instance() {
+        return instance_link(screen, node, id);
     }
+    let is_open = incident.is_open() && incident.view.service.is_none();
+    if !is_open && incident.affected.is_empty() {
+        return Html::default();
+    }
+    let services = services::grouped(view.instances());
+    let is_affected = |service: &&Service<'_>| match is_open {
+        true => service.instances.iter().any(|instance| instance.node == *node),
+        false => incident.affected.iter().any(|name| name == service.name),
+    };
+    let lost = incident.affected.iter().filter(|name| services.iter().all(|service| service.name != *name));
+    let lost = lost.map(|name| format!("{name} (no longer registered)").into());
+    let links = services.iter().filter(is_affected).map(|service| service_link(screen, service.name));
+    some_of(lost.chain(links).collect::<Vec<Html>>().into_iter(), count)
 }
 
 fn reason(incident: &Incident) -> String {

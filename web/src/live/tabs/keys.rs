@@ -27,6 +27,7 @@ const PARTS_MAX: usize = 200;
 pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let (view, is_shown) = (screen.view(), screen.link.tab == Tab::Keys);
     let key = screen.link.key.as_deref().filter(|_| is_shown);
+    let is_hidden = key.is_some_and(|key| !screen.claims.covers(key));
     html! {
         <div class={classes!("live-keys", key.map(|_| "has-selection"))} hidden={!is_shown}>
             <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} />
@@ -35,10 +36,14 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                 <section class="panel live-key" aria-label="Editor" data-testid="live-key-panel">
                     { heading(screen, key) }
                     { key.map(|key| view.entries_of(key).map(|entry| contents(screen, entry)).collect::<Html>()) }
-                    if key.is_some_and(|key| view.entries_of(key).next().is_none()) { { note("This key has no value.") } }
+                    if is_hidden {
+                        { note("This key is outside the token’s scope.") }
+                    } else if key.is_some_and(|key| view.entries_of(key).next().is_none()) {
+                        { note("This key has no value.") }
+                    }
                     <Editor screen={Rc::clone(screen)} />
                 </section>
-                if let Some(key) = key {
+                if let Some(key) = key.filter(|_| !is_hidden) {
                     <KeyVersions screen={Rc::clone(screen)} />
                     { replication(screen, key) }
                 }

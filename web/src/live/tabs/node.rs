@@ -36,6 +36,7 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
                 <div class="buttons">{ actions(screen, row) }</div>
             </header>
             <Panel title="Details" testid="live-node-details">
+                if is_forgotten(row, &view) { { note("The node has been forgotten, and will be removed within 30 seconds.") } }
                 if let Some(incident) = incident { <ul class="live-list live-incident-list">{ incidents::summary(screen, incident) }</ul> }
                 { fact_list("live-node-facts", facts(row, &view)) }
             </Panel>
@@ -46,6 +47,13 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
             if row.is_self { { traffic(&view) } }
         </>
     }
+}
+
+/// Returns `true` if an operator has forgotten the member, which closes the incident of its absence.
+fn is_forgotten(row: &MemberRow, view: &View) -> bool {
+    let log = &view.queries.incidents;
+    let has_incident = log.all.iter().any(|it| it.view.node == row.id && it.view.service.is_none());
+    row.health == Health::Left && log.is_loaded() && has_incident && log.of_member(&row.id).is_none()
 }
 
 fn actions(screen: &Screen, row: &MemberRow) -> Html {
@@ -63,6 +71,7 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
     };
     let leave = leave_route.filter(|_| address.is_some()).and_then(|route| request("POST", route));
     let forget = request("DELETE", member).filter(|_| matches!(row.health, Health::Down | Health::Left));
+    let forget = forget.filter(|_| !is_forgotten(row, &screen.view()));
     html! {
         <>
             if let Some(address) = address.filter(|_| !row.is_self) {

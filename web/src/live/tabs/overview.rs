@@ -4,9 +4,9 @@ use super::incidents;
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
-use crate::live::model::labels::Severity;
+use crate::live::model::labels::{Severity, short};
 use crate::live::model::link::Tab;
-use crate::live::model::members::SyncStatus;
+use crate::live::model::members::{Health, SyncStatus};
 use crate::live::model::services;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, key_link, node_link, note, service_link, tone};
@@ -91,9 +91,12 @@ fn more(screen: &Screen, tab: Tab, label: &'static str) -> Html {
 fn open_incidents(screen: &Screen) -> Html {
     let view = screen.view();
     let open: Vec<_> = view.queries.incidents.open().collect();
-    // A storage or sync problem has no incident, because only the affected node knows about it.
+    // A storage or sync problem has no incident, because only the affected node knows about it. Nor is a
+    // graceful leave an open incident, but it explains failing instances.
     let warnings = screen.rows.iter().filter_map(|row| {
-        let text = row.warning.clone().or((row.sync < SyncStatus::Unknown).then(|| format!("Sync: {}", row.sync.label())))?;
+        let text = row.warning.clone().or((row.sync < SyncStatus::Unknown).then(|| format!("Sync: {}", row.sync.label())));
+        let is_missed = row.health == Health::Left && row.instances.total() > 0;
+        let text = text.or(is_missed.then(|| "The node has left. Its instances are down until it returns or is forgotten.".to_owned()))?;
         Some(html! { <li><p>{ cells::severity(Severity::Warning) }{ node_link(screen, &row.id) }</p><p>{ text }</p></li> })
     });
     let mut items: Vec<Html> =
@@ -129,9 +132,11 @@ fn recent_writes(screen: &Screen) -> Html {
         .view()
         .events
         .newest(ITEMS_MAX / 2, &|row| row.category == crate::live::model::events::Category::Keys);
+    // The times are those of arrival, which differ from those of the writes after a restart or a partition.
+    let node = screen.view().node().map(short).unwrap_or_default();
     html! {
         if !changes.is_empty() {
-            <Panel title="Latest key changes" testid="live-overview-keys" actions={more(screen, Tab::Keys, "All keys")}>
+            <Panel title={format!("Last applied on {node}")} testid="live-overview-keys" actions={more(screen, Tab::Keys, "All keys")}>
                 <ul class="live-list live-pairs">
                     { for changes.iter().map(|row| html! { <li>{ key_link(screen, &row.subject) }<span class="muted">{ cells::time(screen, row.at_us) }</span></li> }) }
                 </ul>
