@@ -10,6 +10,7 @@
 use crate::{checks::Checks, demo, finish, process, progress::Progress, project::Project, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
+    collections::HashSet,
     env::consts::EXE_SUFFIX,
     fs,
     path::{Path, PathBuf},
@@ -162,6 +163,7 @@ fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
     let root = project.root().to_str().context("the project's path is not valid UTF-8")?;
     let files =
         process::answer("git", &[&["-C", root][..], &list].concat()).context("git ls-files failed")?;
+    let mut written = HashSet::new();
     for file in files.lines() {
         // Git also lists tracked files that have been deleted.
         let Ok(mut bytes) = fs::read(project.root().join(file)) else { continue };
@@ -169,6 +171,11 @@ fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
             bytes = release.manifest_of_copy(str::from_utf8(&bytes)?)?.into_bytes();
         }
         write_if_changed(&copy.join(file), &bytes)?;
+        written.insert(copy.join(file));
+    }
+    // A module that has been moved would otherwise exist twice.
+    for stale in finish::all_files(&copy)?.into_iter().filter(|file| !written.contains(file)) {
+        fs::remove_file(&stale).with_context(|| format!("failed to remove {}", stale.display()))?;
     }
     Ok(copy)
 }
