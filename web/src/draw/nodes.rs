@@ -53,7 +53,7 @@ pub struct Node {
     /// The centre of the node's symbol on the canvas.
     pub at: Point,
     pub state: State,
-    pub news: WriteState,
+    pub write: WriteState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -97,27 +97,27 @@ impl Message {
 
 pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     let places = |wanted: &dyn Fn(State, WriteState) -> bool| -> Vec<Point> {
-        nodes.iter().filter(|node| wanted(node.state, node.news)).map(|node| node.at).collect()
+        nodes.iter().filter(|node| wanted(node.state, node.write)).map(|node| node.at).collect()
     };
     let is = |wanted| places(&|state, _| state == wanted);
-    let has = |wanted| places(&|state, news| state == wanted && news == WriteState::Has);
-    let is_open = |state, news| state != State::Joining && news != WriteState::Has;
-    let is_full = |state, news| (state, news) == (State::Alive, WriteState::Has);
+    let has = |wanted| places(&|state, write| state == wanted && write == WriteState::Has);
+    let is_open = |state, write| state != State::Joining && write != WriteState::Has;
+    let is_full = |state, write| (state, write) == (State::Alive, WriteState::Has);
     let is_up = |state| matches!(state, State::Alive | State::Joining | State::Paused);
     let bars = is(State::Paused).into_iter().flat_map(|at| bars(at, radius)).collect();
     let silent = is(State::Silent).into_iter().flat_map(|at| diamond(at, radius)).collect();
     // Joining, unresponsive and suspected nodes are drawn with special shapes. To keep those shapes
     // recognisable, such a node gets a green dot instead of a green fill when it has the displayed write.
-    let doubted = |state, news| {
-        news == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
+    let doubted = |state, write| {
+        write == WriteState::Has && matches!(state, State::Joining | State::Silent | State::Suspect)
     };
-    let unknown = |state, news| (state, news) == (State::Alive, WriteState::Unknown);
+    let unknown = |state, write| (state, write) == (State::Alive, WriteState::Unknown);
     let full = |color, radius, places| layer(color, 1.0, Ink::Fill, Shapes::Circles(radius, places));
     let dashed =
         |color, width, radius, places| layer(color, 1.0, Ink::Dashed(width), Shapes::Circles(radius, places));
     vec![
-        full(Color::Ground, radius, places(&|state, news| is_up(state) && !is_full(state, news))),
-        ring(Color::Alive, radius, places(&|state, news| is_up(state) && is_open(state, news))),
+        full(Color::Ground, radius, places(&|state, write| is_up(state) && !is_full(state, write))),
+        ring(Color::Alive, radius, places(&|state, write| is_up(state) && is_open(state, write))),
         ring(Color::Fresh, radius, has(State::Paused)),
         full(Color::Fresh, radius, places(&is_full)),
         full(Color::Alive, radius * 0.35, places(&unknown)),
@@ -200,8 +200,8 @@ mod tests {
     use super::*;
 
     /// Returns the drawing layers of one node, from bottom to top.
-    fn look(state: State, news: WriteState) -> Vec<Layer> {
-        let node = Node { at: Point::new(9.0, 9.0), state, news };
+    fn look(state: State, write: WriteState) -> Vec<Layer> {
+        let node = Node { at: Point::new(9.0, 9.0), state, write };
         let mut layers = nodes(&[node], 8.0);
         layers.retain(|layer| !layer.shapes.is_empty() && layer.color != Color::Ground);
         layers
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn only_nodes_with_write_are_green() {
         for state in [State::Alive, State::Joining, State::Paused, State::Silent, State::Suspect] {
-            let is_green = |news| look(state, news).iter().any(|layer| layer.color == Color::Fresh);
+            let is_green = |write| look(state, write).iter().any(|layer| layer.color == Color::Fresh);
             let green = [WriteState::Has, WriteState::Lacks, WriteState::Unknown].map(is_green);
             assert_eq!(green, [true, false, false], "{state:?}");
         }

@@ -350,15 +350,15 @@ impl Diagram {
         };
         let words =
             borders().map(|(at_us, what)| (Point::new(scale.x(*at_us), self.top - 10.0), what.clone()));
-        let sign = |(lane, at_us, state, news): &(usize, u64, State, WriteState)| Node {
+        let sign = |(lane, at_us, state, write): &(usize, u64, State, WriteState)| Node {
             at: Point::new(scale.x(*at_us), self.y(*lane)),
             state: *state,
-            news: *news,
+            write: *write,
         };
         let signs: Vec<Node> = self.signs.iter().filter(|sign| is_in(sign.1)).map(sign).collect();
         let end = |(lane, of): (usize, &Lane)| {
             let at = Point::new(right + RIGHT / 2.0, self.y(lane));
-            Some(Node { at, state: of.end?, news: WriteState::Lacks })
+            Some(Node { at, state: of.end?, write: WriteState::Lacks })
         };
         let ends: Vec<Node> = self.lanes.iter().enumerate().filter_map(end).collect();
         let mut layers = vec![

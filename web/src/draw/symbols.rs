@@ -38,7 +38,7 @@ impl Symbol {
         let (from, to) = (Point::new(1.0, SIDE / 2.0), Point::new(SIDE - 1.0, SIDE / 2.0));
         let line = Shapes::Lines(vec![(from, to)]);
         let (color, ink, shapes) = match self {
-            Self::Node(state, news) => return node_symbol(state, news),
+            Self::Node(state, write) => return node_symbol(state, write),
             Self::Message { is_payload } => return message_symbol(is_payload, false),
             Self::Lost => return message_symbol(true, true),
             Self::Arrow(color, ink) => {
@@ -55,9 +55,9 @@ impl Symbol {
     }
 }
 
-pub fn node_symbol(state: State, news: WriteState) -> Html {
+pub fn node_symbol(state: State, write: WriteState) -> Html {
     let at = Point::new(SIDE / 2.0, SIDE / 2.0);
-    sign(&nodes(&[Node { at, state, news }], 6.0))
+    sign(&nodes(&[Node { at, state, write }], 6.0))
 }
 
 pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {

@@ -70,7 +70,7 @@ impl Lab {
     pub(super) fn on_report(&mut self, ctx: &Context<Self>, bytes: &[u8]) -> bool {
         let started_ms = now_ms();
         self.waiting = self.waiting.saturating_sub(1);
-        let mut news = match protocol::decode(bytes) {
+        let mut needs_render = match protocol::decode(bytes) {
             Ok(Report::Frame(frame)) => self.on_run(*frame),
             Ok(Report::NotStarted(why)) => {
                 self.view.borrow_mut().refused = Some(why);
@@ -105,14 +105,14 @@ impl Lab {
         let story = (self.waiting == 0).then(|| self.view.borrow_mut().advance_story()).flatten();
         if let Some(commands) = story {
             self.send(commands);
-            news = true;
+            needs_render = true;
         }
         // The user may have moved the time slider while the worker was busy, so send any pending seek.
         if self.waiting == 0 {
             self.seek();
         }
         self.meter.work(now_ms() - started_ms);
-        news
+        needs_render
     }
 
     fn on_run(&mut self, mut frame: Frame) -> bool {
@@ -128,13 +128,13 @@ impl Lab {
         let was = (view.spread.up, view.spread.has_cuts(), view.run);
         self.lacks_text = frame.text.is_none();
         let lanes = view.frame_options().view;
-        let mut news = view.take(&mut frame);
+        let mut needs_render = view.take(&mut frame);
         // Applying this report may have changed which nodes the sequence diagram shows. If so, the report
         // describes the wrong nodes, and another report is needed.
         self.lacks_text |= view.frame_options().view != lanes;
         // Render immediately when a step or seek completes, because no further report follows while paused.
-        news |= view.goal_us.is_none() && !view.playing;
-        if (view.spread.up, view.spread.has_cuts(), view.run) != was || news {
+        needs_render |= view.goal_us.is_none() && !view.playing;
+        if (view.spread.up, view.spread.has_cuts(), view.run) != was || needs_render {
             // Compute the chart's predicted propagation curve from the settings that were in effect at the
             // time of the latest write.
             let set = view.set_at(view.spread.since_us.unwrap_or(view.now_us));
@@ -146,10 +146,10 @@ impl Lab {
             self.theory = set.filter(|_| view.replay.is_none()).and_then(line).map(Rc::new);
         }
         self.frame = frame;
-        if news {
+        if needs_render {
             self.revision += 1;
         }
-        news
+        needs_render
     }
 }
 

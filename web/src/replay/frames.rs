@@ -33,7 +33,7 @@ impl Recording {
         flights.drain(..unseen);
         let mark = |(node, now): (u32, &super::cluster::NodeNow)| Mark {
             state: now.state,
-            news: write.map_or(WriteState::Lacks, |write| self.write_state(write, node)),
+            write: write.map_or(WriteState::Lacks, |write| self.write_state(write, node)),
         };
         let mut frame = Frame {
             run: self.number,
@@ -159,7 +159,7 @@ impl Recording {
             node,
             id: self.roster.names[node as usize].clone(),
             state: now.state,
-            news: self.write(look).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
+            write: self.write(look).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
             suspected_by,
             has_internals: self.is_recorded_now(node),
             keys: now.keys.len() as u32,

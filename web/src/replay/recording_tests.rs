@@ -146,7 +146,7 @@ fn final_state_matches_simulator() {
     let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
     for (view, mark) in sim.iter().zip(&frame.marks) {
         assert_eq!(
-            (mark.state.is_up(), mark.news),
+            (mark.state.is_up(), mark.write),
             (view.up, sim.has_latest(view.index).into()),
             "{}",
             view.id

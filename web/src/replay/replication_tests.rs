@@ -73,7 +73,7 @@ impl Cluster {
 fn states(recording: &mut Recording, at_ms: u64, number: u64) -> Vec<WriteState> {
     recording.seek(at_ms * 1_000);
     let frame = recording.frame(&ReportOptions { write: Some(number), ..ReportOptions::default() });
-    frame.marks.iter().map(|mark| mark.news).collect()
+    frame.marks.iter().map(|mark| mark.write).collect()
 }
 
 /// Node a sets a key with a TTL of five seconds and is killed. The key then expires on b and c.
@@ -201,11 +201,11 @@ fn receipt_of_superseded_write_is_unknown() {
     let acts = [(3, later), (4, Act::Heal)].map(|(s, act)| Timed { at_us: Duration::from_secs(s), act });
     scenario.acts.extend(acts);
     let mut recording = opened(&traced(&scenario).0);
-    for (at_us, news) in [(2_900_000, Lacks), (u64::MAX, Unknown)] {
+    for (at_us, write) in [(2_900_000, Lacks), (u64::MAX, Unknown)] {
         recording.seek(at_us);
         assert_eq!(
-            recording.frame(&ReportOptions { write: Some(2), ..ReportOptions::default() }).marks[8].news,
-            news
+            recording.frame(&ReportOptions { write: Some(2), ..ReportOptions::default() }).marks[8].write,
+            write
         );
     }
 }

@@ -85,7 +85,7 @@ mod tests {
             node: 7,
             id: NodeId::new("n07").unwrap(),
             state: NodeState::Alive,
-            news: WriteState::Lacks,
+            write: WriteState::Lacks,
             suspected_by: 0,
             has_internals: true,
             keys: 1,

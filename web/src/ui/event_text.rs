@@ -276,8 +276,8 @@ fn node_event(who: &str, event: &Event, change: Option<ChangeCause>) -> String {
             format!("{who} → {to}: {kind}{load}, {bytes} B, because {}", cause.as_str())
         }
         Event::Received { from, kind, bytes, news, .. } => {
-            let news = if *news { ", new data" } else { "" };
-            format!("{who} ← {from}: {kind}, {bytes} B{news}")
+            let suffix = if *news { ", new data" } else { "" };
+            format!("{who} ← {from}: {kind}, {bytes} B{suffix}")
         }
         Event::Throttled { to, .. } => {
             format!("{who} throttled a message to {to}")

@@ -61,9 +61,9 @@ async fn replay_shows_writes_of_crashed_node_and_back_returns_to_live() {
     click(&browser, "open-events").await;
     browser.text(&in_replay("event-list"), |text| text.contains("n2: the TTL of “session/42” expired")).await;
     click(&browser, "select-3").await;
-    browser.text(&in_replay("node-news"), |text| text == "Origin of the write.").await;
+    browser.text(&in_replay("node-write-state"), |text| text == "Origin of the write.").await;
     click(&browser, "select-1").await;
-    browser.text(&in_replay("node-news"), |text| text.starts_with("Received the write at")).await;
+    browser.text(&in_replay("node-write-state"), |text| text.starts_with("Received the write at")).await;
     browser.screenshot("live-rewound").await;
 
     for _ in 0..STEPS_MAX {

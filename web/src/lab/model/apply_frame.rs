@@ -25,7 +25,7 @@ impl View {
         let was_in_past = self.now_us < self.end_us;
         self.reported_run = frame.run;
         self.marks.clone_from(&frame.marks);
-        self.has_unknown = frame.marks.iter().any(|mark| mark.news == WriteState::Unknown);
+        self.has_unknown = frame.marks.iter().any(|mark| mark.write == WriteState::Unknown);
         if self.now_us != frame.now_us {
             self.zoom = self.zoom.map(|range| range.following(frame.now_us, self.scale_us()));
         }
@@ -35,14 +35,14 @@ impl View {
         self.signs = PathSymbols::of(&frame.paths);
         self.in_transit = frame.flights.len() as u32 + frame.flights_unseen;
         self.end_us = frame.end_us;
-        let mut news = !frame.done.is_empty() || frame.turned_us.is_some();
+        let mut needs_render = !frame.done.is_empty() || frame.turned_us.is_some();
         let news_of_course = frame.course.is_some();
         if let Some(course) = frame.course.take() {
             (self.branches, self.branch) = (course.branches, course.current);
             self.log.look_at(self.branch, &self.branches);
             self.series = Series::default();
             self.series.extend(&course.samples, &course.done);
-            news = true;
+            needs_render = true;
         }
         if let Some(turned_us) = frame.turned_us {
             self.log.turn(turned_us);
@@ -61,11 +61,11 @@ impl View {
             || self.stops_us.is_some_and(|us| us <= self.now_us)
         {
             self.pause_playback();
-            news = true;
+            needs_render = true;
         }
         if frame.refused.is_some() {
             self.refused = frame.refused.take().map(|why| self.with_name(why));
-            news = true;
+            needs_render = true;
         }
         if let Some(text) = frame.text.take() {
             self.totals = text.totals;
@@ -91,14 +91,14 @@ impl View {
                 self.message_line = Some(Box::new(MessageLine { carried, ..*line }));
             }
             self.log.take(text.lines, self.now_us);
-            news = true;
+            needs_render = true;
         }
-        news
+        needs_render
     }
 
     /// Returns `true` if the open recording does not show whether `node` has the highlighted write.
     pub fn is_unrecorded(&self, node: u32) -> bool {
-        self.marks.get(node as usize).is_some_and(|mark| mark.news == WriteState::Unknown)
+        self.marks.get(node as usize).is_some_and(|mark| mark.write == WriteState::Unknown)
     }
 
     fn is_inspected(&self, line: &MessageLine) -> bool {

@@ -192,7 +192,7 @@ mod tests {
         let (mut view, _) = View::new();
         view.dispatch(Action::Select(Some(0)));
         for state in [NodeState::Alive, NodeState::Paused, NodeState::Down, NodeState::Left] {
-            view.marks = vec![Mark { state, news: false.into() }];
+            view.marks = vec![Mark { state, write: false.into() }];
             for fault in faults::FAULTS.iter().filter(|fault| (fault.applies)(state)) {
                 let either = [Intent::Name(fault), Intent::Dispatch(Action::Fault(fault, None))].map(Some);
                 assert!(either.contains(&intent(&key(fault.key), &view)), "{}, {state:?}", fault.name);

@@ -537,11 +537,11 @@ mod tests {
     fn slow_node_delays_downstream_nodes() {
         let mut run = Watched::new(slow());
         let early = run.at(2_500, 1);
-        let has = |node: usize| early.marks[node].news == crate::draw::nodes::WriteState::Has;
+        let has = |node: usize| early.marks[node].write == crate::draw::nodes::WriteState::Has;
         assert!([2, 5, 6, 11, 12, 13, 14].into_iter().all(has), "the right subtree has the write");
         assert!(![1, 3, 4, 7, 8, 9, 10].into_iter().any(has), "the left subtree does not have the write");
         let late = run.at(2_850, 1);
-        assert_eq!((late.spread.informed, late.marks[1].news), (30, crate::draw::nodes::WriteState::Lacks));
+        assert_eq!((late.spread.informed, late.marks[1].write), (30, crate::draw::nodes::WriteState::Lacks));
         assert_eq!(run.at(6_000, 1).spread.informed, 31);
     }
 

@@ -328,7 +328,7 @@ fn highlights_are_not_evicted_by_messages() {
 #[test]
 fn frames_of_an_earlier_run_are_ignored() {
     let mut pair = Pair::new();
-    let mark = Mark { state: NodeState::Down, news: WriteState::Has };
+    let mark = Mark { state: NodeState::Down, write: WriteState::Has };
     let mut late = Frame { run: 0, now_us: 99, marks: vec![mark], ..Frame::default() };
     assert!(!pair.view.take(&mut late));
     assert_eq!(pair.view.now_us, 0);

@@ -99,7 +99,7 @@ fn trouble(detail: &Detail) -> Html {
 fn knowledge(view: &View, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
-            <p class="field-hint" data-testid="node-news">{ news(detail, view) }</p>
+            <p class="field-hint" data-testid="node-write-state">{ describe_write(detail, view) }</p>
             if let Some(why) = &detail.why {
                 <p class="why" data-testid="why"><b>{ "Cause: " }</b>{ &why.because }</p>
                 <p class="why" data-testid="why-next"><b>{ "Delivery: " }</b>{ &why.next }</p>
@@ -150,7 +150,7 @@ pub(in crate::lab) fn carried_words(line: &MessageLine, recorded: bool) -> Html 
 
 /// Describes when and how the node received the highlighted write. If a recording does not fully cover the
 /// node or the write, it cannot prove that the write is missing, so the text says "not known to have".
-fn news(detail: &Detail, view: &View) -> String {
+fn describe_write(detail: &Detail, view: &View) -> String {
     let (since_us, recorded) = (view.written_us(), view.replay.is_some());
     let is_covered = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {

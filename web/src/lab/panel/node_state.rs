@@ -52,7 +52,7 @@ pub(in crate::lab) fn belief_cell(believed: Option<Status>) -> Html {
 }
 
 /// Renders the symbol for a node's state.
-pub fn state_shape(state: NodeState, news: impl Into<WriteState>) -> Html {
-    let Node { state, news, .. } = Mark { state, news: news.into() }.node(Point::default());
-    node_symbol(state, news)
+pub fn state_shape(state: NodeState, write: impl Into<WriteState>) -> Html {
+    let Node { state, write, .. } = Mark { state, write: write.into() }.node(Point::default());
+    node_symbol(state, write)
 }

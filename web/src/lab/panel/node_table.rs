@@ -15,12 +15,12 @@ use yew::prelude::*;
 pub const NODE_FIELDS: &[RowField<Row>] = &[
     Field::new("node", |row| Some(row.id.to_string())),
     Field::new("state", |row| Some(row.state.as_str().to_owned())).shown("State", |row| {
-        html! { <span class="state-cell">{ state_shape(row.state, row.news) }{ row.state.as_str() }</span> }
+        html! { <span class="state-cell">{ state_shape(row.state, row.write) }{ row.state.as_str() }</span> }
     }),
     Field::new("has_latest_write", |row| {
-        (row.news != WriteState::Unknown).then(|| (row.news == WriteState::Has).to_string())
+        (row.write != WriteState::Unknown).then(|| (row.write == WriteState::Has).to_string())
     })
-    .shown("Write", |row| match row.news {
+    .shown("Write", |row| match row.write {
         WriteState::Has if row.state.is_up() => "received".into(),
         WriteState::Unknown => "unknown".into(),
         _ => "–".into(),
@@ -95,7 +95,7 @@ fn NodeRow(props: &NodeRowProps) -> Html {
     let up = row.state.is_up();
     let faults = FAULTS.iter().filter(|fault| fault.icon.is_some() && (fault.applies)(row.state));
     html! {
-        <tr aria-selected={if props.selected { "true" } else { "false" }} class={(row.news == WriteState::Has && up).then_some("row-fresh")}
+        <tr aria-selected={if props.selected { "true" } else { "false" }} class={(row.write == WriteState::Has && up).then_some("row-fresh")}
             data-testid={format!("row-{node}")}>
             <td class="row-name">
                 <button type="button" class="button button-quiet" title="Inspect" data-testid={format!("select-{node}")}

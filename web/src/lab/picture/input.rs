@@ -41,7 +41,7 @@ pub fn scene(
     let believed = |(at, status): (Point, &Option<Status>)| Node {
         at,
         state: (*status).into(),
-        news: WriteState::Lacks,
+        write: WriteState::Lacks,
     };
     let nodes = match beliefs {
         Some(beliefs) => places.zip(beliefs).map(believed).collect(),
@@ -71,7 +71,7 @@ impl Mark {
             NodeState::Left | NodeState::Absent => State::Left,
             NodeState::Paused => State::Paused,
         };
-        Node { at, state, news: self.news }
+        Node { at, state, write: self.write }
     }
 }
 

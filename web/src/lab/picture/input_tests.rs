@@ -11,7 +11,7 @@ fn flight(from: u16, to: u16, payload: bool, lost: bool) -> Flight {
 }
 
 fn frame(states: &[(NodeState, bool)], flights: Vec<Flight>) -> Frame {
-    let marks = states.iter().map(|&(state, informed)| Mark { state, news: informed.into() }).collect();
+    let marks = states.iter().map(|&(state, informed)| Mark { state, write: informed.into() }).collect();
     Frame { marks, flights, ..Frame::default() }
 }
 

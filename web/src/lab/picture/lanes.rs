@@ -116,7 +116,7 @@ mod tests {
     use super::*;
     use crate::lab::wire::protocol::NodeState;
 
-    const UP: Mark = Mark { state: NodeState::Alive, news: WriteState::Lacks };
+    const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
 
     fn frame() -> Frame {
         let flight = |from, to| Flight {

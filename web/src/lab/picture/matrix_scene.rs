@@ -143,7 +143,7 @@ impl MatrixScene<'_> {
             // The column header shows only whether the node is running, not whether it has the write.
             let node = mark.node(Point::new(cells.center(0, column).x, TOP - 8.0));
             let state = if mark.state.is_up() { State::Alive } else { node.state };
-            Some(Node { state, news: WriteState::Lacks, ..node })
+            Some(Node { state, write: WriteState::Lacks, ..node })
         };
         let as_they_are: Vec<Node> = (0..cells.columns).filter_map(node).collect();
         nodes(&as_they_are, (cells.wide * 0.3).clamp(0.8, 4.0))
@@ -156,14 +156,14 @@ impl MatrixScene<'_> {
         for (index, known) in (0..).zip(&self.matrix.cells) {
             let (row, column) = (index / cells.columns, index % cells.columns);
             let at = cells.center(row, column);
-            let (state, news) = match known {
+            let (state, write) = match known {
                 MatrixCell::NotRunning => continue,
                 MatrixCell::No => (State::Unknown, WriteState::Lacks),
                 MatrixCell::Unrecorded => (State::Alive, WriteState::Unknown),
                 MatrixCell::Yes => (State::Alive, WriteState::Has),
                 MatrixCell::Status(status) => (Some(*status).into(), WriteState::Lacks),
             };
-            known_of.push(Node { at, state, news });
+            known_of.push(Node { at, state, write });
             let truth = self.marks.get((self.matrix.first + column) as usize).map(|mark| mark.state.is_up());
             if self.writes.is_none() && is_wrong(*known, truth) {
                 let half = size * 0.5 - 0.5;
@@ -209,8 +209,8 @@ mod tests {
     use super::*;
     use crate::lab::wire::protocol::NodeState;
 
-    const UP: Mark = Mark { state: NodeState::Alive, news: WriteState::Lacks };
-    const DOWN: Mark = Mark { state: NodeState::Down, news: WriteState::Lacks };
+    const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
+    const DOWN: Mark = Mark { state: NodeState::Down, write: WriteState::Lacks };
 
     fn board<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
         MatrixScene { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }

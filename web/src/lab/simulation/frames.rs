@@ -34,11 +34,11 @@ pub(crate) const STATUSES: [Status; 6] =
 
 /// Builds a `Frame` of the cluster's current state, with the optional data that `look` requests.
 pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
-    let news = std::mem::take(&mut timeline.news);
-    let course = (news.branches || news.series).then(|| Box::new(course(timeline)));
+    let pending = std::mem::take(&mut timeline.pending);
+    let course = (pending.branches || pending.series).then(|| Box::new(course(timeline)));
     // If `course` is present, it contains all chart samples and operations of the current history, including
     // the new ones. Do not send those a second time.
-    let (samples, done) = if course.is_some() { Default::default() } else { (news.samples, news.done) };
+    let (samples, done) = if course.is_some() { Default::default() } else { (pending.samples, pending.done) };
     let run = &timeline.run;
     let sim = &run.sim;
     let watch = view_data::watch(sim, look);
@@ -65,9 +65,9 @@ pub(in crate::lab) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Fr
         spread: spread(run, cut.len() as u32),
         samples,
         done,
-        refused: news.refused,
+        refused: pending.refused,
         end_us: timeline.end_us(),
-        turned_us: news.turned_us,
+        turned_us: pending.turned_us,
         course,
         text: None,
     };
@@ -152,7 +152,7 @@ fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
 
 fn mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
     let informed = watch.is_some_and(|watch| watch.learned(view.index).is_some());
-    Mark { state: state(run, view), news: informed.into() }
+    Mark { state: state(run, view), write: informed.into() }
 }
 
 fn held(sim: &Sim) -> Vec<bool> {
@@ -244,13 +244,13 @@ pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
 }
 
 fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32) -> Row {
-    let Mark { state, news } = mark(run, view, watch);
+    let Mark { state, write } = mark(run, view, watch);
     let of = |read: fn(&Engine<Store>) -> u64| view.engine.map_or(0, read);
     Row {
         node: view.index,
         id: view.id.clone(),
         state,
-        news,
+        write,
         suspected_by,
         has_internals: view.engine.is_some(),
         keys: of(|engine| engine.state().len() as u64) as u32,

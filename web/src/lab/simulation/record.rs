@@ -158,7 +158,7 @@ mod tests {
                 let marks = recording
                     .frame(&ReportOptions { write: Some(watch.number), ..ReportOptions::default() })
                     .marks;
-                let shown: Vec<_> = marks.iter().map(|mark| mark.news).collect();
+                let shown: Vec<_> = marks.iter().map(|mark| mark.write).collect();
                 let actual: Vec<WriteState> = watch.iter().map(|learned| learned.is_some().into()).collect();
                 assert_eq!(shown, actual, "write {} at {at_us}", watch.number);
             }

@@ -96,7 +96,7 @@ pub(in crate::lab) fn snapshot_budget(memory_bytes: Option<u64>) -> u64 {
 pub(in crate::lab) struct Timeline {
     pub(in crate::lab) number: u32,
     pub(in crate::lab) run: Run,
-    pub(in crate::lab) news: PendingUpdates,
+    pub(in crate::lab) pending: PendingUpdates,
     lines: Vec<BranchState>,
     current: usize,
     /// Saved copies of the simulation from which seeks start, sorted by history (branch) and then by time.
@@ -132,7 +132,7 @@ impl Timeline {
         Ok(Self {
             number,
             run: Run::new(scenario)?,
-            news: PendingUpdates { branches: true, ..PendingUpdates::default() },
+            pending: PendingUpdates { branches: true, ..PendingUpdates::default() },
             lines: vec![line],
             current: 0,
             snapshots: Vec::new(),
@@ -271,20 +271,20 @@ impl Timeline {
     }
 
     /// Applies an operation at the current simulated time. If it is rejected, the reason is stored in
-    /// `news.refused` for the next report to the UI.
+    /// `pending.refused` for the next report to the UI.
     pub(in crate::lab) fn apply(&mut self, operation: Operation) {
         self.begin();
-        self.news.refused = None;
+        self.pending.refused = None;
         let is_past = self.run.moment() < self.line().end;
         if is_past && self.lines.len() >= BRANCHES_MAX {
-            self.news.refused = Some(format!(
+            self.pending.refused = Some(format!(
                 "The limit of {BRANCHES_MAX} branches is reached. Start a new run, or go to the end."
             ));
             return;
         }
         let before = self.run.reading();
         if let Err(why) = self.run.perform(&operation) {
-            self.news.refused = Some(why);
+            self.pending.refused = Some(why);
             return;
         }
         let now = self.run.moment();
@@ -308,9 +308,9 @@ impl Timeline {
         let mut refused = None;
         for operation in operations {
             self.apply(operation);
-            refused = refused.or(self.news.refused.take());
+            refused = refused.or(self.pending.refused.take());
         }
-        self.news.refused = refused;
+        self.pending.refused = refused;
         if more > 0 && self.lines.len() > branches {
             let name = &mut self.lines[self.current].name;
             name.push_str(&format!(" + {more}"));
@@ -320,9 +320,9 @@ impl Timeline {
     /// Starts a new branch of the history from the current state, without applying an operation.
     pub(in crate::lab) fn fork(&mut self) {
         self.begin();
-        self.news.refused = None;
+        self.pending.refused = None;
         if self.lines.len() >= BRANCHES_MAX {
-            self.news.refused =
+            self.pending.refused =
                 Some(format!("The limit of {BRANCHES_MAX} branches is reached. Start a new run."));
             return;
         }
@@ -337,7 +337,7 @@ impl Timeline {
             return true;
         }
         self.current = branch;
-        (self.news.branches, self.news.series) = (true, true);
+        (self.pending.branches, self.pending.series) = (true, true);
         let to_us = self.run.now_us().min(self.line().end.us);
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             self.restore(at);
@@ -365,7 +365,7 @@ impl Timeline {
             Err(why) => {
                 self.run.done += 1;
                 if self.run.moment() >= self.line().end {
-                    self.news.refused = Some(why);
+                    self.pending.refused = Some(why);
                 }
             }
         }
@@ -381,7 +381,7 @@ impl Timeline {
                 self.note(before);
             }
             self.lines[self.current].series.extend(&[], &[(now.us, operation.clone())]);
-            self.news.done.push((now.us, operation));
+            self.pending.done.push((now.us, operation));
         }
         self.sample();
         self.arrive();
@@ -416,7 +416,7 @@ impl Timeline {
         let series = &mut self.lines[self.current].series;
         if series.samples().last() != Some(&sample) {
             series.extend(&[sample], &[]);
-            self.news.samples.push(sample);
+            self.pending.samples.push(sample);
         }
     }
 
@@ -436,8 +436,8 @@ impl Timeline {
         let line = BranchState { name, parent: Some(self.current), from, end: from, log, series };
         self.current = self.lines.len();
         self.lines.push(line);
-        (self.news.branches, self.news.series) = (true, true);
-        (self.news.samples, self.news.done) = (Vec::new(), Vec::new());
+        (self.pending.branches, self.pending.series) = (true, true);
+        (self.pending.samples, self.pending.done) = (Vec::new(), Vec::new());
     }
 
     /// Returns the index of the latest snapshot whose position satisfies `will_do`. It searches the current
@@ -464,8 +464,8 @@ impl Timeline {
         let snapshot = &self.snapshots[at];
         self.run = snapshot.run.clone();
         self.records.clear();
-        let turned_us = self.news.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
-        self.news.turned_us = Some(turned_us);
+        let turned_us = self.pending.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
+        self.pending.turned_us = Some(turned_us);
         // The snapshot may belong to the history from which the current one was forked. Its index into the
         // operation log is still valid, because both logs are identical up to the fork.
     }

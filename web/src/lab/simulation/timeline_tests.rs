@@ -128,9 +128,9 @@ fn records_are_resent_from_seek_point() {
     play(&mut timeline, 30_000_000);
     let whole: Vec<_> = timeline.take_records();
     let samples = timeline.series().samples().to_vec();
-    timeline.news = PendingUpdates::default();
+    timeline.pending = PendingUpdates::default();
     seek(&mut timeline, 12_345_000);
-    let turned_us = timeline.news.turned_us.expect("the run was rewound");
+    let turned_us = timeline.pending.turned_us.expect("the run was rewound");
     let again = timeline.take_records();
     let expected: Vec<_> = whole
         .iter()
@@ -138,7 +138,7 @@ fn records_are_resent_from_seek_point() {
         .cloned()
         .collect();
     assert_eq!(again, expected);
-    assert!(timeline.news.samples.is_empty(), "samples are not resent");
+    assert!(timeline.pending.samples.is_empty(), "samples are not resent");
     play(&mut timeline, 30_000_000);
     assert_eq!(timeline.series().samples(), samples);
 }
@@ -199,11 +199,11 @@ fn branches_are_limited_and_rejection_has_no_effect() {
     play(&mut timeline, 1_000_000);
     seek(&mut timeline, 500_000);
     timeline.apply(Operation::Crash(9));
-    assert!(timeline.news.refused.take().is_some_and(|why| why.contains("node 9")));
+    assert!(timeline.pending.refused.take().is_some_and(|why| why.contains("node 9")));
     assert_eq!(timeline.branches().len(), 1);
     for _ in 0..BRANCHES_MAX + 3 {
         timeline.fork();
     }
     assert_eq!(timeline.branches().len(), BRANCHES_MAX);
-    assert!(timeline.news.refused.is_some());
+    assert!(timeline.pending.refused.is_some());
 }

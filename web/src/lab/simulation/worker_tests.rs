@@ -47,7 +47,7 @@ fn frames_report_write_propagation() {
     assert_eq!(after.done, [(500_000, write(0, "red"))]);
     assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
     assert!(after.spread.converged && after.spread.complete_us > Some(500_000));
-    assert!(after.marks.iter().all(|mark| mark.news == WriteState::Has && mark.state == NodeState::Alive));
+    assert!(after.marks.iter().all(|mark| mark.write == WriteState::Has && mark.state == NodeState::Alive));
     let times: Vec<u64> = after.samples.iter().map(|sample| sample.at_us).collect();
     assert!(times.is_sorted() && times.len() > 100, "{} samples", times.len());
     let text = after.text.expect("the data was requested");

@@ -16,7 +16,7 @@ pub struct Mark {
     /// The node's actual state, which may differ from its status in other nodes' member lists.
     pub state: NodeState,
     /// Whether the node has the write that the UI highlights.
-    pub news: WriteState,
+    pub write: WriteState,
 }
 
 /// A node's actual state, regardless of other nodes' views.
@@ -325,7 +325,7 @@ pub struct Row {
     pub id: NodeId,
     pub state: NodeState,
     /// Whether the node has the highlighted write. CSV exports use the latest write.
-    pub news: WriteState,
+    pub write: WriteState,
     /// The number of running nodes that suspect this node.
     pub suspected_by: u32,
     /// Whether the node's internal state is known. If not, `keys`, `active`, `links`, `sent` and `throttled`

@@ -42,8 +42,8 @@ impl From<Replica> for Fill {
 /// Returns the layers that draw members.
 pub(super) fn members(members: &[(Point, Health, Fill)], radius: f32) -> Vec<Layer> {
     let node = |&(at, health, fill): &(Point, Health, Fill)| {
-        let news = if let Fill::Data(state) = fill { state } else { WriteState::Lacks };
-        Node { at, state: State::from(health), news }
+        let write = if let Fill::Data(state) = fill { state } else { WriteState::Lacks };
+        Node { at, state: State::from(health), write }
     };
     let with =
         |wanted| members.iter().filter(move |it| (it.1, it.2) == (Health::Alive, wanted)).map(|it| it.0);

@@ -37,8 +37,8 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// others.
 const REPORT_CONCURRENCY: usize = 16;
 
-pub(crate) async fn run(ask: ClientCommand) -> anyhow::Result<()> {
-    match ask {
+pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
+    match command {
         ClientCommand::Status(target) => status(&target).await,
         ClientCommand::Members(target) => members(&target).await,
         ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
@@ -400,7 +400,7 @@ async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
 async fn report(target: &Target) -> anyhow::Result<()> {
     let asked = client(target)?;
     let list: MemberList = asked.get("members").await.map_err(explain)?;
-    let ask = async |member: &MemberView| {
+    let query = async |member: &MemberView| {
         let said = match &member.address {
             _ if member.is_self => diagnostics(&asked).await,
             Some(address) => match asked.at_member(address) {
@@ -412,7 +412,8 @@ async fn report(target: &Target) -> anyhow::Result<()> {
         let said = said.unwrap_or_else(|error| json!({ "error": error.to_string() }));
         json!({ "node": member.id, "status_here": member.status, "said": said })
     };
-    let nodes: Vec<Value> = stream::iter(&list.members).map(ask).buffered(REPORT_CONCURRENCY).collect().await;
+    let nodes: Vec<Value> =
+        stream::iter(&list.members).map(query).buffered(REPORT_CONCURRENCY).collect().await;
     print_json(&json!({ "asked": target.url, "by": env!("CARGO_PKG_VERSION"), "nodes": nodes }))
 }
 

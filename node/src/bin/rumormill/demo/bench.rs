@@ -237,15 +237,15 @@ impl Cluster {
 
     /// Starts a watcher on every node and returns the channel on which they report arrivals.
     async fn watch(&self) -> anyhow::Result<Arrivals> {
-        let (tell, arrivals) = mpsc::unbounded_channel();
+        let (sender, arrivals) = mpsc::unbounded_channel();
         for at in 0..self.names.len() {
-            let tell = tell.clone();
+            let sender = sender.clone();
             if let Some(node) = self.handles.get(at) {
                 let mut watch = node.watch(KEY).await?;
                 tokio::spawn(async move {
                     while let Some(event) = watch.next().await {
                         let number = event.entry.and_then(|entry| entry.value.as_u64());
-                        if number.is_some_and(|number| tell.send((at, number)).is_err()) {
+                        if number.is_some_and(|number| sender.send((at, number)).is_err()) {
                             return;
                         }
                     }
@@ -253,10 +253,10 @@ impl Cluster {
             } else {
                 let mut follow = self.clients[at].watch(KEY, None).await?;
                 tokio::spawn(async move {
-                    while let Ok(Some(told)) = follow.next().await {
-                        let WatchItem::Event(event) = told else { continue };
+                    while let Ok(Some(item)) = follow.next().await {
+                        let WatchItem::Event(event) = item else { continue };
                         let number = event.entry.and_then(|entry| entry.value.as_u64());
-                        if number.is_some_and(|number| tell.send((at, number)).is_err()) {
+                        if number.is_some_and(|number| sender.send((at, number)).is_err()) {
                             return;
                         }
                     }

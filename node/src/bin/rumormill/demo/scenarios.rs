@@ -127,21 +127,21 @@ fn counter_path() -> String {
 async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
     let clients = cluster.clients()?;
     println!("The nodes take turns writing settings. A watcher on each node reports when they arrive.");
-    let (tell, mut told) = mpsc::channel(1_024);
+    let (sender, mut receiver) = mpsc::channel(1_024);
     let mut watchers = JoinSet::new();
     for (spec, client) in cluster.specs.iter().zip(&clients) {
         let mut follow = client.watch(SETTINGS, None).await?;
-        let (name, tell) = (spec.name.clone(), tell.clone());
+        let (name, sender) = (spec.name.clone(), sender.clone());
         watchers.spawn(async move {
             while let Ok(Some(next)) = follow.next().await {
                 let WatchItem::Event(event) = next else { continue };
-                if tell.send((name.clone(), Instant::now(), event)).await.is_err() {
+                if sender.send((name.clone(), Instant::now(), event)).await.is_err() {
                     return;
                 }
             }
         });
     }
-    drop(tell);
+    drop(sender);
     let settings = [
         ("mode", json!("dark")),
         ("limit", json!(250)),
@@ -157,12 +157,11 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
         let entry: EntryView = send(&clients[at], hyper::Method::PUT, &path, &body).await?;
         let mut missing = clients.len();
         while missing > 0 {
-            let next = tokio::time::timeout_at(begun + LIMIT, told.recv()).await;
+            let next = tokio::time::timeout_at(begun + LIMIT, receiver.recv()).await;
             let (name, at, event) = next
                 .context("timed out waiting for a change to reach all watchers")?
                 .context("all watch streams closed")?;
-            if event.entry.as_ref().is_some_and(|told| told.version == entry.version && told.key == entry.key)
-            {
+            if event.entry.as_ref().is_some_and(|it| it.version == entry.version && it.key == entry.key) {
                 missing -= 1;
                 let from = event
                     .from
@@ -174,7 +173,7 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
         sleep(PAUSE).await;
     }
     println!("\nTry it yourself: rumormill set {SETTINGS}mode blue --url {}", cluster.specs[0].url());
-    while let Some((name, _, event)) = told.recv().await {
+    while let Some((name, _, event)) = receiver.recv().await {
         let value = event.entry.map_or_else(|| "(removed)".to_owned(), |entry| entry.value.to_string());
         println!("  {name}: {} = {value}", event.key);
     }
