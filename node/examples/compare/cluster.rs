@@ -77,7 +77,7 @@ impl Cluster {
         let port = |index: usize| listeners[index].local_addr().expect("a bound socket").port();
         let ports =
             (0..3).map(|at| Ports { client: port(at), raft: port(3 + at), serf: port(6 + at) }).collect();
-        let (program, nodes) = (program.to_owned(), Default::default());
+        let (program, nodes) = (std::path::absolute(program)?, Default::default());
         let mut cluster = Self { system, program, directory, has_disks, ports, authorization: None, nodes };
         if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged) {
             stdout(cluster.command().arg("keygen"))?;
