@@ -103,7 +103,8 @@ const LIBRARIES: &str = "
 ## Comparison with gossip libraries
 
 100 nodes in one process on loopback, on two cores. The other libraries were measured in a separate run on the same type of
-machine, with a harness that is not in this repository.
+machine, with a harness that is not in this repository. Latency and CPU time differ by up to a factor of three between such
+machines, even for the same binary, so compare only their orders of magnitude.
 
 | System, interval | Latency p50 / p99, ms | Idle B/s | Idle CPU µs/s | Resident KiB | Writes that reached all nodes |
 | --- | --- | --- | --- | --- | --- |
@@ -133,10 +134,9 @@ Measured on the network interface, including all headers and TCP acknowledgement
 350 bytes per second, or 565 with TLS. The published figures for kinship, with encryption, are 303 at 100 nodes and 1,304
 at 1,000 (bytevader/kinship, `docs/results/digest.md`).
 
-foca uses less idle CPU time and memory than Rumormill. memberlist uses less memory, and less CPU time at 100 ms. A
-Rumormill node in a cluster of 100 keeps connections open to 18 peers for broadcast, each with buffers and a task at both
-ends. It also serves the HTTP API, metrics and dashboard, and keeps a trace of recent events. These costs were not measured
-individually.
+foca and memberlist use less idle CPU time and memory than Rumormill. A Rumormill node in a cluster of 100 keeps connections
+open to 18 peers for broadcast, each with buffers and a task at both ends. It also serves the HTTP API, metrics and
+dashboard, and keeps a trace of recent events. These costs were not measured individually.
 ";
 
 /// The opening text of the comparison with etcd and Consul.
