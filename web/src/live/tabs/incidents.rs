@@ -22,6 +22,7 @@ pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
     let log = &view.queries.incidents;
     let incidents: Vec<_> =
         log.all.iter().filter(|it| node.is_none_or(|node| it.view.node == *node)).collect();
+    let services = services::grouped(view.instances());
     let row = |incident: &&Incident| {
         let (severity, event) = incident.event();
         let outcome = if incident.is_open() { "ongoing" } else { incident.outcome() };
@@ -33,7 +34,7 @@ pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
                 <td>{ cells::severity(severity) }</td>
                 <td>{ node_link(screen, &incident.view.node) }</td>
                 <td class="live-event">{ event }</td>
-                <td>{ subject(screen, incident, ROW_SERVICES_MAX) }</td>
+                <td>{ subject(screen, incident, &services, ROW_SERVICES_MAX) }</td>
                 <td>{ format!("{duration}{separator}{outcome}") }</td>
                 <td class="live-detail">
                     <p>{ reason(incident) }</p>
@@ -60,6 +61,8 @@ pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
     let ((severity, event), view) = (incident.event(), &incident.view);
     let has_services =
         incident.instance().is_none() && screen.view().instances().iter().any(|it| it.node == view.node);
+    let affected =
+        || subject(screen, incident, &services::grouped(screen.view().instances()), SUMMARY_SERVICES_MAX);
     html! {
         <li data-testid="live-open-incident">
             <p>
@@ -71,15 +74,15 @@ pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
             </p>
             <p class="muted">{ "Since " }{ cells::time(screen, view.since_us) }{ format!(" ({}). ", incident.duration(screen.now_us)) }{ changes_link(screen, incident) }</p>
             <p>{ reason(incident) }</p>
-            if has_services && view.state == "down" { <p>{ "Affects " }{ subject(screen, incident, SUMMARY_SERVICES_MAX) }</p> }
+            if has_services && view.state == "down" { <p>{ "Affects " }{ affected() }</p> }
         </li>
     }
 }
 
-/// Renders the affected instance, or up to `count` affected services of a node. The services that are now in the
-/// worst state come first.
-fn subject(screen: &Screen, incident: &Incident, count: usize) -> Html {
-    let (view, node) = (screen.view(), &incident.view.node);
+/// Renders the affected instance, or up to `count` affected services of a node. Services that are not in
+/// `services` come first, and the others keep their order.
+fn subject(screen: &Screen, incident: &Incident, services: &[Service<'_>], count: usize) -> Html {
+    let node = &incident.view.node;
     if let Some(id) = incident.instance() {
         return instance_link(screen, node, id);
     }
@@ -87,7 +90,6 @@ fn subject(screen: &Screen, incident: &Incident, count: usize) -> Html {
     if !is_open && incident.affected.is_empty() {
         return Html::default();
     }
-    let services = services::grouped(view.instances());
     let is_affected = |service: &&Service<'_>| match is_open {
         true => service.instances.iter().any(|instance| instance.node == *node),
         false => incident.affected.iter().any(|name| name == service.name),
