@@ -137,9 +137,9 @@ impl fmt::Debug for Value {
 /// The encoding of a value in binary formats, which stores the JSON text or bytes verbatim. JSON frames use
 /// `Readable` instead, which embeds the value as nested JSON.
 #[derive(Serialize, Deserialize)]
-enum Compact {
-    Json(Arc<str>),
-    Bytes(Arc<[u8]>),
+enum Compact<J, B> {
+    Json(J),
+    Bytes(B),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -156,8 +156,8 @@ impl Serialize for Value {
         match (self, s.is_human_readable()) {
             (Self::Json(_), true) => Readable::Json(self.to_raw()).serialize(s),
             (Self::Bytes(bytes), true) => Readable::Bytes(bytes.clone()).serialize(s),
-            (Self::Json(text), false) => Compact::Json(text.clone()).serialize(s),
-            (Self::Bytes(bytes), false) => Compact::Bytes(bytes.clone()).serialize(s),
+            (Self::Json(text), false) => Compact::<_, ()>::Json(text).serialize(s),
+            (Self::Bytes(bytes), false) => Compact::<(), _>::Bytes(bytes).serialize(s),
         }
     }
 }
@@ -173,7 +173,7 @@ impl<'de> Deserialize<'de> for Value {
                 Readable::Bytes(bytes) => Self::bytes(&bytes).map_err(de::Error::custom),
             }
         } else {
-            match Compact::deserialize(d)? {
+            match Compact::<Arc<str>, Arc<[u8]>>::deserialize(d)? {
                 Compact::Json(text) if text.len() > VALUE_BYTES_MAX => {
                     Err(de::Error::custom(InvalidValue::TooLong))
                 }

@@ -15,10 +15,10 @@ use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 const FILE: &str = "history.log";
 const TEMPORARY: &str = "history.log.new";
@@ -39,6 +39,20 @@ pub(super) struct Checkpoint {
     pub(super) since_us: u64,
     /// A hash of the store's registers. It shows whether the store and the history were saved in the same state.
     pub(super) registers: u64,
+}
+
+impl Checkpoint {
+    fn to_bytes(self) -> [u8; 16] {
+        (u128::from(self.registers) << 64 | u128::from(self.since_us)).to_le_bytes()
+    }
+}
+
+/// Returns the start of a frame whose body has this length and hash.
+fn head(len: usize, hash: u64) -> io::Result<[u8; HEAD_BYTES]> {
+    let mut head = [0; HEAD_BYTES];
+    head[..4].copy_from_slice(&u32::try_from(len).map_err(io::Error::other)?.to_le_bytes());
+    head[4..].copy_from_slice(&hash.to_le_bytes());
+    Ok(head)
 }
 
 /// One version in a frame. Keys and authors are not repeated, so a version is smaller on disk than in memory.
@@ -95,9 +109,9 @@ impl Frame {
         self.bytes[start - 4..start].copy_from_slice(&len.to_le_bytes());
     }
 
-    /// Reserves space for `bytes` of records.
-    pub(super) fn reserve(&mut self, bytes: usize) {
-        self.bytes.reserve(bytes);
+    /// Removes and returns the encoded records. Further records continue the same frame.
+    pub(super) fn take_records(&mut self) -> Vec<u8> {
+        self.bytes.split_off(EMPTY_BYTES)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -109,11 +123,9 @@ impl Frame {
     }
 
     fn finish(mut self, checkpoint: Checkpoint) -> io::Result<Vec<u8>> {
-        let (head, body) = self.bytes.split_at_mut(HEAD_BYTES);
-        body[..8].copy_from_slice(&checkpoint.since_us.to_le_bytes());
-        body[8..16].copy_from_slice(&checkpoint.registers.to_le_bytes());
-        head[..4].copy_from_slice(&u32::try_from(body.len()).map_err(io::Error::other)?.to_le_bytes());
-        head[4..].copy_from_slice(&xxh3_64(body).to_le_bytes());
+        let (start, body) = self.bytes.split_at_mut(HEAD_BYTES);
+        body[..16].copy_from_slice(&checkpoint.to_bytes());
+        start.copy_from_slice(&head(body.len(), xxh3_64(body))?);
         Ok(self.bytes)
     }
 }
@@ -199,21 +211,33 @@ impl HistoryFile {
         Ok(())
     }
 
-    /// Atomically replaces the file with one that contains only `frame`. If that fails, the old file is removed,
-    /// because it may contain purged values, and because the store needs the space more.
-    pub(super) fn replace(&mut self, frame: Frame, checkpoint: Checkpoint) -> io::Result<()> {
+    /// Atomically replaces the file with one frame, whose records are the concatenated `parts`. If that fails, the
+    /// old file is removed, because it may contain purged values, and because the store needs the space more.
+    pub(super) fn replace(
+        &mut self,
+        parts: impl Iterator<Item = Vec<u8>>,
+        checkpoint: Checkpoint,
+    ) -> io::Result<()> {
         self.open = None;
         let write = || {
-            let (bytes, temporary) = (frame.finish(checkpoint)?, self.directory.join(TEMPORARY));
+            let temporary = self.directory.join(TEMPORARY);
             let mut options = OpenOptions::new();
             #[cfg(unix)]
             std::os::unix::fs::OpenOptionsExt::mode(&mut options, crate::os::atomic_file::PRIVATE);
             let mut file = options.write(true).create(true).truncate(true).open(&temporary)?;
-            file.write_all(MAGIC)?;
-            file.write_all(&bytes)?;
+            file.write_all(&[MAGIC, &[0; HEAD_BYTES]].concat())?;
+            let (mut len, mut hash) = (0, Xxh3Default::new());
+            for part in std::iter::once(checkpoint.to_bytes().to_vec()).chain(parts) {
+                len += part.len();
+                hash.update(&part);
+                file.write_all(&part)?;
+            }
+            file.seek(SeekFrom::Start(MAGIC.len() as u64))?;
+            file.write_all(&head(len, hash.digest())?)?;
+            file.seek(SeekFrom::End(0))?;
             file.sync_data()?;
             fs::rename(temporary, self.directory.join(FILE))?;
-            Ok((file, MAGIC.len() + bytes.len()))
+            Ok((file, MAGIC.len() + HEAD_BYTES + len))
         };
         self.open = Some(write().inspect_err(|_: &io::Error| drop(remove(&self.directory)))?);
         Ok(())

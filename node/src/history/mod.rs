@@ -24,7 +24,10 @@
 
 mod version;
 mod unrecorded;
+mod lists;
 mod table;
+mod snapshot;
+mod overwrites;
 mod notes;
 mod purge;
 mod file;

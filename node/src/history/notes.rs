@@ -4,6 +4,7 @@
 //! predecessor, from which the receiver can tell whether it has missed a version, and they describe the deletes
 //! whose tombstones the sender has collected. They never contain values.
 
+use super::overwrites::Overwrites;
 use super::table::Table;
 use super::version::{Content, Previous};
 use rumormill_core::Writer;
@@ -71,8 +72,8 @@ pub(super) struct Delete {
 /// The notes that this node has received.
 #[derive(Debug, Default)]
 pub(super) struct Received {
-    /// The notes on the delta that is being merged, by write ID.
-    writes: HashMap<u64, Note>,
+    /// The notes on the delta that is being merged, sorted by write ID. A note is `None` once it has been taken.
+    writes: Vec<(u64, Option<Note>)>,
     /// The token names of recent writes that were not applied on arrival.
     unapplied: HashMap<u64, Note>,
     pub(super) deletes: HashMap<String, Delete>,
@@ -84,10 +85,12 @@ pub(super) struct Received {
 impl Received {
     /// Replaces the notes on the previous delta. Invalid notes count as absent.
     pub(super) fn replace(&mut self, bytes: &[u8]) {
+        self.writes.retain(|(_, note)| note.is_some());
         if self.unapplied.len() + self.writes.len() > UNAPPLIED_MAX {
             self.unapplied.clear();
         }
-        self.unapplied.extend(self.writes.drain().take(UNAPPLIED_MAX));
+        self.unapplied
+            .extend(self.writes.drain(..).filter_map(|(id, note)| Some((id, note?))).take(UNAPPLIED_MAX));
         self.writes.shrink_to(UNAPPLIED_MAX / 16);
         let is_plausible = (1..=NOTES_BYTES_MAX).contains(&bytes.len());
         let Encoded { names, writes, since_us, deletes } =
@@ -101,7 +104,8 @@ impl Received {
             };
             (u64::from_le_bytes(write.id), Note { token, previous: write.previous })
         };
-        self.writes.extend(writes.iter().map(note));
+        self.writes.extend(writes.iter().map(note).map(|(id, note)| (id, Some(note))));
+        self.writes.sort_unstable_by_key(|(id, _)| *id);
         let delete = |DeleteNote { key, writer, sequence, at_us, write }| {
             let (id, note) = note(&write);
             (key.as_str().to_owned(), Delete { id, writer, sequence, at_us, note })
@@ -111,12 +115,22 @@ impl Received {
 
     /// Removes and returns the note on a write.
     pub(super) fn take(&mut self, id: u64) -> Option<Note> {
-        let take = |notes: &mut HashMap<u64, Note>| if notes.is_empty() { None } else { notes.remove(&id) };
-        take(&mut self.writes).or_else(|| take(&mut self.unapplied))
+        let current = self.position(id).and_then(|position| self.writes[position].1.take());
+        current.or_else(|| self.unapplied.remove(&id))
+    }
+
+    /// Returns the note on a write that has not been applied.
+    fn get(&self, id: u64) -> Option<&Note> {
+        let current = self.position(id).and_then(|position| self.writes[position].1.as_ref());
+        current.or_else(|| self.unapplied.get(&id))
+    }
+
+    fn position(&self, id: u64) -> Option<usize> {
+        self.writes.binary_search_by_key(&id, |(id, _)| *id).ok()
     }
 
     /// Returns the notes to send with `delta`.
-    pub(super) fn encode(&self, table: &Table, delta: &SentDelta<'_>) -> Vec<u8> {
+    pub(super) fn encode(&self, table: &Table, overwrites: &Overwrites, delta: &SentDelta<'_>) -> Vec<u8> {
         let mut names: Vec<Arc<str>> = Vec::new();
         let mut note = |id: u64, token: Option<&Arc<str>>, previous| {
             let token = match token {
@@ -137,12 +151,12 @@ impl Received {
             if is_delete {
                 tombstones.insert(id);
             }
-            if let Some(version) = table.get(key).and_then(|versions| versions.find_recent(id)) {
+            if let Some(version) = overwrites.find(id).or_else(|| table.get(key)?.find_recent(id)) {
                 // A rumor lists its predecessors itself.
                 let previous = if delta.is_repair() { version.previous } else { Previous::Unknown };
                 encoded.writes.push(note(id, version.author.token.as_ref(), previous));
             } else if !delta.is_repair()
-                && let Some(known) = self.writes.get(&id).or_else(|| self.unapplied.get(&id))
+                && let Some(known) = self.get(id)
             {
                 encoded.writes.push(note(id, known.token.as_ref(), Previous::Unknown));
             }

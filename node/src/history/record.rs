@@ -2,9 +2,10 @@
 
 use super::file::{Checkpoint, Frame};
 use super::notes::{Delete, Note, Received};
+use super::overwrites::{Overwrite, Overwrites};
 use super::purge::Marks;
 use super::table::Table;
-use super::version::{Author, Content, Previous, Version, Versions};
+use super::version::{Author, Content, Previous, Version, Versions, is_plain};
 use rumormill_core::Store;
 use rumormill_core::store::{
     ChangeSource, KeyRange, Kind, RESERVED_PREFIX, Recorder, RegisterChange, RegisterWrite, SentDelta,
@@ -25,6 +26,7 @@ pub(crate) struct History {
 pub(super) struct State {
     pub(super) table: Table,
     pub(super) marks: Marks,
+    overwrites: Overwrites,
     received: Received,
     /// The token name for local writes.
     token: Option<Arc<str>>,
@@ -49,11 +51,6 @@ pub(crate) struct Stats {
     pub(crate) evicted_keys: u64,
 }
 
-/// Returns `true` if the write is a value without a TTL.
-fn is_plain(write: &RegisterWrite<'_>) -> bool {
-    write.value.is_some() && !write.expires
-}
-
 impl History {
     /// Continues the history in `table` for `store`. `saved` is the checkpoint with which the table was saved.
     pub(super) fn new(mut table: Table, saved: Option<Checkpoint>, store: &Store, now_us: u64) -> Self {
@@ -72,6 +69,7 @@ impl History {
         let mut state = State {
             table,
             marks: Marks::of(store),
+            overwrites: Overwrites::default(),
             received: Received::default(),
             token: None,
             registers,
@@ -83,13 +81,21 @@ impl History {
         Self { state: Mutex::new(state), is_copying: AtomicBool::new(saved.is_none()) }
     }
 
+    /// Returns the state with all changes applied.
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock_with_queue();
+        state.apply_overwrites();
+        state
+    }
+
+    /// Returns the state without applying the queued overwrites.
+    fn lock_with_queue(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Attributes the following local writes to the access token called `name`.
     pub(crate) fn set_token(&self, name: Option<Arc<str>>) {
-        self.lock().token = name;
+        self.lock_with_queue().token = name;
     }
 
     pub(crate) fn stats(&self) -> Stats {
@@ -105,7 +111,7 @@ impl History {
 
 impl Recorder for History {
     fn on_change(&self, change: &RegisterChange<'_>) {
-        self.lock().on_change(change, self.is_copying.load(Ordering::Relaxed));
+        self.lock_with_queue().on_change(change, self.is_copying.load(Ordering::Relaxed));
     }
 
     fn on_unrecorded_delete(&self, key: &str, kind: Kind, now_us: u64) {
@@ -119,12 +125,12 @@ impl Recorder for History {
     }
 
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8> {
-        let state = self.lock();
-        state.received.encode(&state.table, delta)
+        let state = if delta.is_repair() { self.lock() } else { self.lock_with_queue() };
+        state.received.encode(&state.table, &state.overwrites, delta)
     }
 
     fn on_notes(&self, notes: &[u8]) {
-        self.lock().received.replace(notes);
+        self.lock_with_queue().received.replace(notes);
     }
 
     fn on_listing(&self, range: KeyRange<'_>, now_us: u64) {
@@ -156,20 +162,37 @@ impl State {
         Checkpoint { since_us: self.table.since_us, registers: self.registers }
     }
 
-    /// Returns a frame with all versions.
-    pub(super) fn snapshot(&self) -> Frame {
-        let mut frame = Frame::default();
-        frame.reserve(self.table.bytes());
-        for (key, versions) in self.table.iter() {
-            versions.list().iter().for_each(|version| frame.push(key.as_str(), version));
+    fn on_change(&mut self, change: &RegisterChange<'_>, is_copying: bool) {
+        // A purged value must not stay in the queue.
+        let writes = Overwrite::writes(change).filter(|_| self.marks.until_us(change.key).is_none());
+        let Some((old, new)) = writes else {
+            self.apply_overwrites();
+            return self.apply_change(change, is_copying);
+        };
+        self.registers ^= old.id ^ new.id;
+        let token = self.note(change, &new).and_then(|note| note.token);
+        let author = self.table.intern(Author { writer: Some(new.writer.clone()), token });
+        self.overwrites.push(change.key, Overwrite::new(&old, Version::new(&new, author), change.now_us));
+        if self.overwrites.is_full() {
+            self.apply_overwrites();
         }
-        for (key, kind, at_us) in self.table.unrecorded.iter_from("") {
-            frame.push(key, &Version::unrecorded_delete(kind, at_us));
-        }
-        frame
     }
 
-    fn on_change(&mut self, change: &RegisterChange<'_>, is_copying: bool) {
+    fn apply_overwrites(&mut self) {
+        if self.overwrites.is_empty() {
+            return;
+        }
+        let mut overwrites = std::mem::take(&mut self.overwrites);
+        overwrites.prefetch(&self.table);
+        overwrites.drain(|key, overwrite| {
+            let versions = overwrite.into_versions(key, &mut self.table);
+            self.put(key, versions);
+        });
+        self.overwrites = overwrites;
+    }
+
+    /// Records a change of any kind. The queue of overwrites must be empty.
+    pub(super) fn apply_change(&mut self, change: &RegisterChange<'_>, is_copying: bool) {
         for write in change.added().chain(change.removed()).filter(is_plain) {
             self.registers ^= write.id;
         }
@@ -197,6 +220,15 @@ impl State {
         }
     }
 
+    /// Returns what is known about the origin of a new write.
+    fn note(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Note> {
+        if change.source != ChangeSource::Local {
+            return self.received.take(write.id);
+        }
+        let token = self.token.as_ref().unwrap_or(&self.received.unnamed).clone();
+        Some(Note { token: Some(token), previous: Previous::Unknown })
+    }
+
     /// Returns the new record of a write that the store has removed, if it needs one.
     fn ended(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Version> {
         let is_lost = change.before.is_some_and(|winner| winner != write.id);
@@ -204,7 +236,7 @@ impl State {
             return None;
         }
         let versions = self.table.get(change.key);
-        let known = versions.and_then(|versions| versions.find(write)).cloned();
+        let known = versions.and_then(|versions| versions.find(write.id, write.stamp_us)).cloned();
         if !is_plain(write) {
             return known.map(|known| Version { is_lost, ..known });
         }
@@ -223,13 +255,7 @@ impl State {
         replaced_us: Option<u64>,
         is_copying: bool,
     ) -> Option<Version> {
-        let note = match change.source {
-            ChangeSource::Local => {
-                let token = self.token.as_ref().unwrap_or(&self.received.unnamed).clone();
-                Some(Note { token: Some(token), previous: Previous::Unknown })
-            }
-            _ => self.received.take(write.id),
-        };
+        let note = self.note(change, write);
         let may_skip = matches!(change.source, ChangeSource::Repair | ChangeSource::CoalescedRumor);
         let is_named =
             note.as_ref().and_then(|note| note.token.as_ref()).is_some_and(|name| !name.is_empty());
@@ -253,7 +279,7 @@ impl State {
                 return None;
             }
         }
-        if versions.is_some_and(|versions| versions.find(write).is_some()) {
+        if versions.is_some_and(|versions| versions.find(write.id, write.stamp_us).is_some()) {
             return None;
         }
         let Note { token, previous } = note.unwrap_or_default();

@@ -126,11 +126,14 @@ impl Writer {
             }
             self.rewritten = Some(Instant::now());
         }
-        let frame = state.snapshot();
+        state.table.start_snapshot();
         (state.unsaved, state.has_stale_file) = (Some(Default::default()), false);
         drop(state);
         self.saved = Some(checkpoint);
-        self.file.replace(frame, checkpoint)?;
+        let parts = std::iter::from_fn(|| history.lock().table.next_snapshot_part());
+        let replaced = self.file.replace(parts, checkpoint);
+        history.lock().table.end_snapshot();
+        replaced?;
         if std::mem::take(&mut self.is_failing) {
             info!("the history is being saved again");
         }

@@ -7,11 +7,13 @@
 //! The common size then stays in effect while the table is nearly full. A list of that size drops its oldest version
 //! for each new one, so a steady load needs neither further evictions, which visit every list, nor reallocations.
 
+use super::lists::Lists;
+use super::snapshot::Snapshot;
 use super::unrecorded::UnrecordedDeletes;
 use super::version::{Author, VERSIONS_MIN, Version, Versions};
 use rumormill_core::store::{Key, Kind};
 use std::borrow::Borrow;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -21,7 +23,7 @@ const AUTHOR_BYTES: usize = 256;
 
 /// A key that can be looked up by a string.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Name(Key);
+pub(super) struct Name(pub(super) Key);
 
 impl Hash for Name {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -37,7 +39,7 @@ impl Borrow<str> for Name {
 
 #[derive(Debug)]
 pub(super) struct Table {
-    lists: HashMap<Name, Versions>,
+    lists: Lists,
     /// The keys whose list [is deleted](Versions::is_deleted).
     deleted: BTreeSet<Name>,
     /// The deletes of values that have no history. They may use a sixteenth of `bytes_max`.
@@ -55,12 +57,14 @@ pub(super) struct Table {
     pub(super) since_us: u64,
     /// Number of keys whose earlier versions were all evicted.
     pub(super) evicted_keys: u64,
+    /// The snapshot that is being written to the file.
+    snapshot: Option<Snapshot>,
 }
 
 impl Table {
     pub(super) fn new(bytes_max: usize, since_us: u64) -> Self {
         Self {
-            lists: HashMap::new(),
+            lists: Lists::default(),
             deleted: BTreeSet::new(),
             unrecorded: UnrecordedDeletes::default(),
             authors: HashSet::new(),
@@ -71,6 +75,7 @@ impl Table {
             list_bytes_max: None,
             since_us,
             evicted_keys: 0,
+            snapshot: None,
         }
     }
 
@@ -80,12 +85,17 @@ impl Table {
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Versions> {
-        self.lists.get(key)
+        self.lists.get(key).map(|(_, versions)| versions)
+    }
+
+    /// Prepares for accesses to the lists of `keys`. See [`Lists::prefetch`].
+    pub(super) fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a str>) {
+        self.lists.prefetch(keys);
     }
 
     /// Returns all lists in an arbitrary order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Key, &Versions)> {
-        self.lists.iter().map(|(name, versions)| (&name.0, versions))
+        self.lists.iter()
     }
 
     /// Returns the deleted keys in order, from `start` onwards.
@@ -115,6 +125,20 @@ impl Table {
         self.last_author.clone()
     }
 
+    /// Starts a snapshot of the current versions.
+    pub(super) fn start_snapshot(&mut self) {
+        self.snapshot = Some(Snapshot::new(&self.lists, &self.unrecorded));
+    }
+
+    /// Returns the next encoded records of the snapshot, or `None` at its end.
+    pub(super) fn next_snapshot_part(&mut self) -> Option<Vec<u8>> {
+        self.snapshot.as_mut()?.next_part(&self.lists)
+    }
+
+    pub(super) fn end_snapshot(&mut self) {
+        self.snapshot = None;
+    }
+
     /// Changes the list of `key`. An absent list is passed as empty, and an empty list is removed.
     pub(super) fn update<T>(&mut self, key: &str, change: impl FnOnce(&mut Versions) -> T) -> T {
         let measure = |versions: &Versions| {
@@ -123,18 +147,19 @@ impl Table {
         };
         let mut new = Versions::default();
         let versions = self.lists.get_mut(key).unwrap_or(&mut new);
+        self.snapshot.iter_mut().for_each(|snapshot| snapshot.preserve(key, versions));
         let before = measure(versions);
         let result = change(versions);
         let after = measure(versions);
         self.bytes = self.bytes + after.0 - before.0;
         self.metadata_bytes = self.metadata_bytes + after.1 - before.1;
         if !new.list().is_empty() {
-            self.lists.insert(Name(Key::new(key).expect("the store contains only valid keys")), new);
+            self.lists.insert(Key::new(key).expect("the store contains only valid keys"), new);
         } else if after.0 == 0 && before.0 > 0 {
             self.lists.remove(key);
         }
         if after.2 && !before.2 {
-            self.deleted.extend(self.lists.get_key_value(key).map(|(name, _)| name.clone()));
+            self.deleted.extend(self.lists.get(key).map(|(key, _)| Name(key.clone())));
         } else if before.2 && !after.2 {
             self.deleted.remove(key);
         }
@@ -144,21 +169,21 @@ impl Table {
     /// Applies `change` to all lists, and removes those that become empty.
     pub(super) fn update_all(&mut self, mut change: impl FnMut(&Key, &mut Versions)) {
         let (mut bytes, mut metadata_bytes) = (0, 0);
-        self.lists.retain(|name, versions| {
+        self.lists.retain(|key, versions| {
+            self.snapshot.iter_mut().for_each(|snapshot| snapshot.preserve(key.as_str(), versions));
             let was_deleted = versions.is_deleted();
-            change(&name.0, versions);
+            change(key, versions);
             if was_deleted && !versions.is_deleted() {
-                self.deleted.remove::<Name>(name);
+                self.deleted.remove(key.as_str());
             } else if !was_deleted && versions.is_deleted() {
-                self.deleted.insert(name.clone());
+                self.deleted.insert(Name(key.clone()));
             }
-            let size = if versions.list().is_empty() { 0 } else { versions.bytes(name.0.as_str()) };
+            let size = if versions.list().is_empty() { 0 } else { versions.bytes(key.as_str()) };
             bytes += size;
             metadata_bytes += if versions.is_metadata() { size } else { 0 };
             size > 0
         });
         (self.bytes, self.metadata_bytes) = (bytes, metadata_bytes);
-        self.lists.shrink_to(self.lists.len() + self.lists.len() / 4);
         self.authors.retain(|author| Arc::strong_count(author) > 1);
     }
 

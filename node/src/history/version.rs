@@ -137,6 +137,22 @@ impl Version {
     }
 }
 
+/// Returns `true` if the write is a value without a TTL.
+pub(super) fn is_plain(write: &RegisterWrite<'_>) -> bool {
+    write.value.is_some() && !write.expires
+}
+
+/// Loads the start of each value into the processor's cache. The cache misses overlap, which they do not while the
+/// values are being encoded.
+pub(super) fn prefetch<'a>(values: impl Iterator<Item = &'a Value>) {
+    for value in values {
+        std::hint::black_box(match value {
+            Value::Json(text) => text.bytes().next(),
+            Value::Bytes(bytes) => bytes.first().copied(),
+        });
+    }
+}
+
 pub(super) fn format_id(id: u64) -> String {
     format!("{id:016x}")
 }
@@ -164,11 +180,11 @@ impl Versions {
         self.list.iter().rev().take(RECENT_MAX).find(|version| version.id == id)
     }
 
-    /// Returns the version of a write.
-    pub(super) fn find(&self, write: &RegisterWrite<'_>) -> Option<&Version> {
-        match write.stamp_us {
-            0 => self.find_recent(write.id),
-            stamp_us => self.position(write.id, stamp_us).map(|position| &self.list[position]),
+    /// Returns the version of the write with this ID and timestamp.
+    pub(super) fn find(&self, id: u64, stamp_us: u64) -> Option<&Version> {
+        match stamp_us {
+            0 => self.find_recent(id),
+            _ => self.position(id, stamp_us).map(|position| &self.list[position]),
         }
     }
 

@@ -1,16 +1,21 @@
 //! Tests of the history with stores that exchange rumors and repair batches directly.
 
+mod overwrites;
+mod snapshot;
+
 use super::error::HistoryError;
 use super::plan::Plan;
 use super::purge::mark_key;
 use super::record::History;
 use super::saver::{Settings, Writer, open};
+use super::table::Table;
 use super::timeline::Timeline;
 use super::version::{Author, Content, Version};
 use crate::runtime::clock;
 use rumormill_core::store::{Delta, Key, Limits, Value};
 use rumormill_core::{Generation, Instant, NodeId, State, Store};
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,6 +47,11 @@ fn directory(test: &str) -> PathBuf {
     let path = std::env::temp_dir().join(format!("rumormill-history-{test}-{}", std::process::id()));
     fs::create_dir_all(&path).expect("create the directory");
     path
+}
+
+/// Returns all versions by key.
+fn contents(table: &Table) -> BTreeMap<Key, Vec<Version>> {
+    table.iter().map(|(key, versions)| (key.clone(), versions.list().to_vec())).collect()
 }
 
 struct Replica {
