@@ -1,5 +1,5 @@
-use super::fails;
 use super::fixture::Fixture;
+use super::{fails, terminate, until};
 
 #[test]
 fn prefix_rollback_shows_its_changes_and_needs_confirmation() {
@@ -77,6 +77,22 @@ fn prefix_rollback_warns_if_members_are_unreachable() {
     peer.node.running.kill();
     node.node.holds("rollback-peer", "down");
     assert!(warning().starts_with("warning: this node cannot reach 1 member,"));
+}
+
+#[test]
+fn prefix_rollback_warns_if_the_node_has_restarted_and_is_alone() {
+    let mut node = Fixture::new("rollback-restarted", "data_dir: data");
+    node.run("rumormill set app/a 1");
+    let listed = node.run("rumormill history --prefix app/");
+    let time = listed.lines().last().and_then(|line| line.split(' ').next()).expect("a timestamp");
+    let rollback = format!("rumormill rollback --prefix app/ --to {time} --dry-run 2>&1 >/dev/null");
+    assert_eq!(node.run(&rollback), "");
+    // A crash would make the node refuse the rollback.
+    terminate(&node.node.running.0);
+    until("the node to exit", || node.node.running.0.try_wait().expect("poll child"));
+    node.restart_node();
+    let warning = node.run(&rollback);
+    assert!(warning.starts_with("warning: this node has restarted since that time"), "{warning}");
 }
 
 #[test]
