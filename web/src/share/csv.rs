@@ -119,6 +119,7 @@ mod tests {
             instances: Default::default(),
             version: "0.2.0".to_owned(),
             uptime_ms: None,
+            fanout: None,
             zone: String::new(),
             tags: String::new(),
             warning: None,

@@ -138,6 +138,8 @@ pub struct MemberRow {
     /// The member's version, or an empty string if it has not responded to a query.
     pub version: String,
     pub uptime_ms: Option<u64>,
+    /// The member's gossip fanout, if it is known.
+    pub fanout: Option<u32>,
     pub zone: String,
     pub tags: String,
     /// A problem with the member's disk or store capacity.
@@ -222,6 +224,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         uptime_ms: own
             .map(|own| own.uptime_ms)
             .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
+        fanout: own.map(|own| own.tuning.fanout).or(running.map(|it| it.tuning.fanout)),
         zone: zone(seen, view).to_owned(),
         tags: labels::tags(&seen.tags),
         warning: running.and_then(warning),

@@ -40,12 +40,6 @@ impl Summary {
             counted(instances.total(), "instance", "instances")
         );
         let merges = view.queries.incidents.open().any(|incident| incident.view.state == "merged");
-        // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
-        let is_passive = |row: &MemberRow| {
-            let own = view.status.as_ref().filter(|_| row.is_self).map(|own| own.tuning.fanout == 0);
-            let details = || view.queries.reports.get(&row.id)?.details.as_ref();
-            row.health.is_up() && own.unwrap_or_else(|| details().is_some_and(|it| it.tuning.fanout == 0))
-        };
         let problems = [
             nodes(Severity::Critical, "down", &|row| row.health == Health::Down),
             (down > 0)
@@ -54,7 +48,8 @@ impl Summary {
             nodes(Severity::Warning, "suspected", &|row| row.health == Health::Suspect),
             (instances.failing() > 0).then_some((Severity::Warning, failing)),
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
-            nodes(Severity::Warning, "with fanout 0", &is_passive),
+            // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
+            nodes(Severity::Warning, "with fanout 0", &|row| row.health.is_up() && row.fanout == Some(0)),
             nodes(Severity::Warning, "out of sync", &|row| row.sync < SyncStatus::Unknown),
         ];
         Self {
@@ -96,8 +91,9 @@ pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{instance, member, own, reported, snapshot, status};
+    use crate::live::fixtures::{id, instance, member, own, reported, snapshot, status};
     use crate::live::model::members::rows;
+    use crate::live::model::queries::Report;
     use rumormill_api::{InstanceView, MemberView};
     use rumormill_core::{Health as Check, Status};
 
@@ -136,6 +132,18 @@ mod tests {
             Summary::new(&view, &rows(&view, 1_000)).status(),
             (Severity::Warning, "a with fanout 0".into())
         );
+    }
+
+    #[test]
+    fn settings_from_before_a_restart_are_ignored() {
+        let (mut view, mut status) = (view(&[("b", Status::Alive)], vec![]), status("b", 5));
+        (status.tuning.fanout, status.generation) = (0, member("b", Status::Alive).generation);
+        let details = serde_json::from_value(serde_json::to_value(status).unwrap()).unwrap();
+        view.queries.reports.insert(id("b"), Report { details, ..Report::default() });
+        let severity = |view: &View| Summary::new(view, &rows(view, 1_000)).status().0;
+        assert_eq!(severity(&view), Severity::Warning);
+        view.members.get_mut(&id("b")).unwrap().view.generation.0 += 1;
+        assert_eq!(severity(&view), Severity::Info);
     }
 
     #[test]
