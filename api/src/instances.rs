@@ -6,6 +6,9 @@ use crate::http::{MemberView, ServiceView};
 use rumormill_core::{Health, Instance, Member, NodeId, Service, Tags, TtlCheck, Weights};
 use serde::{Deserialize, Deserializer, Serialize};
 
+/// The health reason of a configured service until its check has a result.
+pub const NOT_CHECKED: &str = "not checked yet";
+
 /// An instance of a service as seen by this node.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -36,6 +36,8 @@ pub use http::{
     SeenView, ServiceBody, ServiceList, ServiceView, SetChanged, SetKind, StatusView, StoreView, Totals,
 };
 pub use incidents::{IncidentList, IncidentView};
+#[cfg_attr(not(semver_checks), doc(hidden))]
+pub use instances::NOT_CHECKED;
 pub use instances::{Catalog, InstanceBody, InstanceList, InstanceView, ReportedHealth};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observe::{

@@ -2,15 +2,13 @@
 //! instances that are not passing. Reports of the same failure from several nodes count as one incident.
 
 use crate::lab::wire::recording_summary::Incident;
+use rumormill_api::NOT_CHECKED;
 use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::ordered::Map;
 use rumormill_core::{Health, Incarnation, NodeId, Status, TraceRecord};
 
 /// Maximum number of incidents that are kept. A partition of a large cluster causes two for each node.
 const INCIDENTS_MAX: usize = 200;
-
-/// The output of a health check that has not run yet.
-const NOT_CHECKED: &str = "not checked yet";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {

@@ -5,9 +5,8 @@
 
 use crate::args::Target;
 use crate::commands::connect::{client, explain};
-use crate::config::services::NOT_CHECKED;
 use rumormill_api::exact::{EntryView, WatchEvent};
-use rumormill_api::{Catalog, InstanceView};
+use rumormill_api::{Catalog, InstanceView, NOT_CHECKED};
 use rumormill_core::Kind;
 use rumormill_node::client::{Client, ClientError, WatchStream, query_value};
 use serde::de::DeserializeOwned;

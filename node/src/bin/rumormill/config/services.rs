@@ -28,9 +28,6 @@ const TIMEOUT_MS: u64 = 5_000;
 /// is one day.
 const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
 
-/// The health reason of a service until its check has a result.
-pub(crate) const NOT_CHECKED: &str = "not checked yet";
-
 /// A configured instance of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Declared {

@@ -7,13 +7,13 @@
 use super::checks::Checks;
 use super::{start_error, systemd};
 use crate::args::RunArgs;
-use crate::config::services::NOT_CHECKED;
 use crate::config::{self, Settings, known};
 use crate::support::key_file;
 use crate::support::key_file::Watched;
 use crate::support::logs::Log;
 use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
+use rumormill_api::NOT_CHECKED;
 use rumormill_core::Address;
 use rumormill_node::consul::{ConsulServer, Pause};
 use rumormill_node::dns::DnsServer;

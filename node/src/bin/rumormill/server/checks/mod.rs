@@ -4,9 +4,10 @@
 
 mod probe;
 
-use crate::config::services::{Check, Declared, NOT_CHECKED};
+use crate::config::services::{Check, Declared};
 use futures_util::future::{join, join_all};
 use probe::Outcome;
+use rumormill_api::NOT_CHECKED;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
 use rumormill_core::{Health, Instance};
 use rumormill_node::cluster::address_warning;
