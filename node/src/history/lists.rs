@@ -3,8 +3,25 @@
 use super::version::Versions;
 use hashbrown::HashTable;
 use rumormill_core::store::Key;
-use std::hash::{BuildHasher, RandomState};
+use std::borrow::Borrow;
+use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::hint::black_box;
+
+/// A key that can be looked up by a string.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name(pub(super) Key);
+
+impl Hash for Name {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.as_str().hash(state);
+    }
+}
+
+impl Borrow<str> for Name {
+    fn borrow(&self) -> &str {
+        self.0.as_str()
+    }
+}
 
 /// A map from keys to lists. Unlike a `HashMap`, it can [prefetch](Self::prefetch) entries.
 #[derive(Debug, Default)]

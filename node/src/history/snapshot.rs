@@ -4,8 +4,7 @@
 //! file. The table encodes a list ahead of its turn before it changes that list.
 
 use super::file::Frame;
-use super::lists::Lists;
-use super::table::Name;
+use super::lists::{Lists, Name};
 use super::unrecorded::UnrecordedDeletes;
 use super::version::{Version, Versions, prefetch};
 use std::collections::HashSet;

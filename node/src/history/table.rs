@@ -7,35 +7,17 @@
 //! The common size then stays in effect while the table is nearly full. A list of that size drops its oldest version
 //! for each new one, so a steady load needs neither further evictions, which visit every list, nor reallocations.
 
-use super::lists::Lists;
+use super::lists::{Lists, Name};
 use super::snapshot::Snapshot;
 use super::unrecorded::UnrecordedDeletes;
 use super::version::{Author, VERSIONS_MIN, Version, Versions};
 use rumormill_core::store::{Key, Kind};
-use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashSet};
-use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// Estimated memory of an [`Author`] with its names and its slot in the table.
 const AUTHOR_BYTES: usize = 256;
-
-/// A key that can be looked up by a string.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Name(pub(super) Key);
-
-impl Hash for Name {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.as_str().hash(state);
-    }
-}
-
-impl Borrow<str> for Name {
-    fn borrow(&self) -> &str {
-        self.0.as_str()
-    }
-}
 
 #[derive(Debug)]
 pub(super) struct Table {
