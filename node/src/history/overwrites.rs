@@ -1,9 +1,8 @@
 //! The queue of plain overwrites that have not been applied to the table yet.
 //!
-//! Most changes replace a key's only value with another one. Recording such a change takes little computation, but
-//! the code and the data for it have left the processor's caches by the time the next request arrives. A batch
-//! shares those cache misses. The queue is applied before any other change and before the history is read, so
-//! the result does not depend on it.
+//! An overwrite replaces a key's only value. The cost of recording one is dominated by cache misses, because other
+//! work evicts the history's code and data between requests. A batch amortises those misses. The queue is applied
+//! before any other change and before the history is read, so it does not affect the recorded versions.
 
 use super::table::Table;
 use super::version::{Author, Content, Previous, Version, Versions, is_plain, prefetch};

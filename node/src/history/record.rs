@@ -220,7 +220,7 @@ impl State {
         }
     }
 
-    /// Returns what is known about the origin of a new write.
+    /// Returns the token name and the predecessor of a new write, or `None` if the sender attached no note.
     fn note(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Note> {
         if change.source != ChangeSource::Local {
             return self.received.take(write.id);

@@ -32,7 +32,7 @@ impl Snapshot {
     /// Encodes the list of `key` if that has not happened yet. Must be called before the list changes.
     pub(super) fn preserve(&mut self, key: &str, versions: &Versions) {
         if self.remaining.remove(key) {
-            versions.list().iter().for_each(|version| self.frame.push(key, version));
+            encode(&mut self.frame, key, versions);
         }
     }
 
@@ -43,9 +43,14 @@ impl Snapshot {
             && let Some(name) = remaining.next()
         {
             let (key, versions) = lists.get(name.0.as_str()).expect("a list is encoded before it is removed");
-            prefetch(versions.list().iter().filter_map(|version| version.value.as_ref()));
-            versions.list().iter().for_each(|version| self.frame.push(key.as_str(), version));
+            encode(&mut self.frame, key.as_str(), versions);
         }
         (!self.frame.is_empty()).then(|| self.frame.take_records())
     }
+}
+
+/// Appends the list of `key` to `frame`.
+fn encode(frame: &mut Frame, key: &str, versions: &Versions) {
+    prefetch(versions.list().iter().filter_map(|version| version.value.as_ref()));
+    versions.list().iter().for_each(|version| frame.push(key, version));
 }
