@@ -50,6 +50,8 @@ pub mod dns;
 pub mod http;
 pub mod client;
 pub mod trust;
+#[doc(hidden)]
+pub mod prefix;
 mod acks;
 mod revocation;
 mod shutdown;

@@ -1,6 +1,7 @@
 //! The scope of an access token: the keys that it may read and write.
 
-use rumormill_core::store::{KEY_BYTES_MAX, Key, RESERVED_PREFIX};
+use crate::prefix::Prefix;
+use rumormill_core::store::{KEY_BYTES_MAX, RESERVED_PREFIX};
 use std::fmt;
 use std::sync::Arc;
 
@@ -51,8 +52,7 @@ impl Scope {
             return Err(InvalidScope::Empty);
         }
         for prefix in &prefixes {
-            // `app/.` is not a valid key, but `app/.env` is.
-            if Key::new(prefix).is_err() && Key::new(&format!("{prefix}x")).is_err() {
+            if Prefix::new(prefix).is_err() {
                 return Err(InvalidScope::Malformed);
             }
             if intersection(prefix, RESERVED_PREFIX).is_some() {
