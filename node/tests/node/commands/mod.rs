@@ -27,6 +27,8 @@ mod operations;
 mod figures;
 /// Usage errors, help and exit codes.
 mod usage;
+/// Prefixes that no key can start with.
+mod prefixes;
 /// Running commands with `watch --exec`.
 mod exec;
 /// Rendering templates.

@@ -7,6 +7,7 @@ use rumormill_core::Health;
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::store::{InvalidKey, Key};
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::prefix::Prefix;
 use rumormill_node::write::OWN_PREFIX;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -74,7 +75,7 @@ pub(crate) enum ClientCommand {
         key: Option<String>,
         /// Delete all keys with this prefix, after a confirmation. The keys are deleted one by one, not atomically
         #[arg(long, value_parser = deleted_prefix)]
-        prefix: Option<String>,
+        prefix: Option<Prefix>,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -163,7 +164,7 @@ pub(crate) enum ClientCommand {
 pub(crate) struct BackupArgs {
     /// Include only keys with this prefix
     #[arg(default_value = "")]
-    pub(crate) prefix: String,
+    pub(crate) prefix: Prefix,
     /// Also export the token revocations. Restoring them requires the admin role
     #[arg(long)]
     pub(crate) revocations: bool,
@@ -352,11 +353,11 @@ fn key(text: &str) -> Result<String, InvalidKey> {
 }
 
 /// Validates a prefix to delete. An empty one is rejected because an unset shell variable would delete every key.
-fn deleted_prefix(text: &str) -> Result<String, String> {
+fn deleted_prefix(text: &str) -> Result<Prefix, String> {
     match text {
         "" => Err("must not be empty, because that would delete every key".to_owned()),
         _ if text.starts_with(OWN_PREFIX) => Err(format!("keys that start with '{OWN_PREFIX}' are reserved")),
-        _ => Ok(text.to_owned()),
+        _ => Prefix::new(text).map_err(|error| error.to_string()),
     }
 }
 

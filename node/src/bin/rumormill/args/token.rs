@@ -4,6 +4,7 @@ use super::key::KeyArgs;
 use clap::Args as ClapArgs;
 use rumormill_api::Role;
 use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::prefix::Prefix;
 use rumormill_node::trust::TOKEN_LIFETIME_MAX;
 
 #[derive(Debug, Clone, ClapArgs)]
@@ -33,7 +34,7 @@ pub(crate) struct TokenArgs {
     /// Limit the token to keys with this prefix; can be repeated. `app` also matches `apple`, so end the prefix with
     /// a separator. The role must be read or write
     #[arg(long)]
-    pub(crate) prefix: Vec<String>,
+    pub(crate) prefix: Vec<Prefix>,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
     pub(crate) lifetime: std::time::Duration,

@@ -88,7 +88,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
     // On a terminal, the output itself shows the progress.
     let progress = (!stdout().is_terminal()).then(|| Progress::start("backing up", None));
     let before = wait_for_sync(&client, "back up", args.force).await?;
-    if let Some(scope) = narrowing_scope(&before, &args.prefix) {
+    if let Some(scope) = narrowing_scope(&before, args.prefix.as_str()) {
         warn!(target: "rumormill::backup", ?scope, "the backup contains only the keys in the token's scope");
     }
     let export = |keys: Vec<EntryView>| {
@@ -120,7 +120,7 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
              use --revocations to include them"
         );
     }
-    list(&client, &args.prefix, |mut keys: Vec<EntryView>| {
+    list(&client, args.prefix.as_str(), |mut keys: Vec<EntryView>| {
         keys.retain(|entry| !entry.key.starts_with(OWN_PREFIX));
         export(keys)
     })

@@ -5,7 +5,7 @@ mod delete;
 
 use super::connect::{Method, client, explain, plain, preview, print_json};
 use super::{backup, keyring, owners, service};
-use crate::args::{ClientCommand, Target};
+use crate::args::{ClientCommand, Target, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::support::exit::Exit;
 use crate::support::input;
@@ -22,6 +22,7 @@ use rumormill_api::{
 use rumormill_core::{Generation, Kind};
 use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
+use rumormill_node::prefix::Prefix;
 use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
 use serde_json::value::to_raw_value;
@@ -38,6 +39,11 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 const REPORT_CONCURRENCY: usize = 16;
 
 pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
+    if let ClientCommand::Keys { prefix, .. } | ClientCommand::Watch(WatchArgs { prefix, .. }) = &command
+        && let Err(error) = Prefix::new(prefix)
+    {
+        warn!(target: "rumormill::prefix", "{error}");
+    }
     match command {
         ClientCommand::Status(target) => status(&target).await,
         ClientCommand::Members(target) => members(&target).await,
@@ -54,7 +60,8 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         }
         ClientCommand::Del { key: Some(key), target, .. } => delete::one(&key, &target).await,
         ClientCommand::Del { key: None, prefix, yes, force, target } => {
-            delete::all(&prefix.expect("clap requires a key or a prefix"), yes, force, &target).await
+            let prefix = prefix.expect("clap requires a key or a prefix");
+            delete::all(prefix.as_str(), yes, force, &target).await
         }
         ClientCommand::Incr { counter, by, target } => increment(&counter, by, &target).await,
         ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,

@@ -14,14 +14,15 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     if let Some(name) = &args.name {
         claims = claims.named(name).map_err(|why| Exit::usage(format!("--name: {why}")))?;
     }
-    for prefix in args.prefix.iter().filter(|prefix| prefix.contains(['*', ','])) {
+    for prefix in args.prefix.iter().filter(|prefix| prefix.as_str().contains(['*', ','])) {
         eprintln!(
             "warning: '*' and ',' are ordinary characters in the prefix '{prefix}'; a prefix needs no wildcard, and \
              --prefix can be repeated"
         );
     }
     if !args.prefix.is_empty() {
-        claims = claims.scoped(args.prefix).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
+        let prefixes = args.prefix.iter().map(ToString::to_string);
+        claims = claims.scoped(prefixes).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
     }
     let found = key_file::find(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(

@@ -16,12 +16,19 @@ use minijinja::{AutoEscape, Environment, Error, State, UndefinedBehavior, Value}
 use rumormill_api::exact::EntryView;
 use rumormill_api::{Catalog, InstanceView, MemberView, ServiceView};
 use rumormill_core::Address;
+use rumormill_core::store::Key;
 use rumormill_node::cluster::select;
 use rumormill_node::owners::owners;
+use rumormill_node::prefix::Prefix;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 use tracing::warn;
+
+/// Maximum number of different warnings for one template function. A template can compute its arguments from
+/// stored values, so their number has no other limit.
+const WARNINGS_MAX: usize = 64;
 
 pub(super) struct Template {
     environment: Environment<'static>,
@@ -55,6 +62,10 @@ struct Pass {
 
 #[derive(Clone, Default)]
 struct SharedPass(Arc<Mutex<Pass>>);
+
+/// The warnings that a template function has logged. They are not repeated when the template is rendered again.
+#[derive(Default)]
+struct Warnings(Mutex<BTreeSet<String>>);
 
 impl Template {
     pub(super) fn read(path: &Path, data: &Shared) -> anyhow::Result<Self> {
@@ -129,6 +140,15 @@ impl SharedPass {
     }
 }
 
+impl Warnings {
+    fn log_once(&self, message: &str) {
+        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged.len() < WARNINGS_MAX && logged.insert(message.to_owned()) {
+            warn!(target: "rumormill::render", "{message}");
+        }
+    }
+}
+
 impl Pass {
     fn value(&mut self, entry: &EntryView) -> Value {
         number::parse(&entry.value.0, &mut |long| {
@@ -154,14 +174,22 @@ impl Pass {
 
 fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass: &SharedPass) {
     let (data, pass) = (shared.clone(), shared_pass.clone());
+    let warnings = Warnings::default();
     environment.add_function("key", move |key: &str| {
+        if let Err(error) = Key::new(key) {
+            warnings.log_once(&format!("the key '{}' cannot exist: {error}", key.escape_debug()));
+        }
         match data.lock().keys(key).and_then(|keys| keys.entry(key)) {
             Some(entry) => pass.lock().value(entry),
             None => pass.lock().missing(key),
         }
     });
     let (data, pass) = (shared.clone(), shared_pass.clone());
+    let warnings = Warnings::default();
     environment.add_function("keys", move |prefix: &str| {
+        if let Err(error) = Prefix::new(prefix) {
+            warnings.log_once(&error.to_string());
+        }
         let (mut data, mut pass) = (data.lock(), pass.lock());
         let entries = data.keys(prefix).into_iter().flat_map(|keys| keys.entries(prefix));
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
