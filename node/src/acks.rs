@@ -1,7 +1,8 @@
 //! Waiting until other nodes have received this node's writes.
 //!
-//! The engine collects the acknowledgements on the gossip links. Releases before 0.2.0 send none, so this
-//! module polls the HTTP API of such a peer, with one task for all concurrent waits.
+//! The engine collects the acknowledgements on the gossip links. Releases before 0.2.0 send none, and 0.2.0
+//! sends none for the writes of other nodes on which a delete depends. This module polls the HTTP API of such a
+//! peer, with one task for each writer. Concurrent waits share these tasks.
 
 use crate::handle::{NodeHandle, Stopped};
 use crate::http::peers;
@@ -10,8 +11,9 @@ use rumormill_api::{Role, SeenView};
 use rumormill_core::engine::ACKS_TIMEOUT;
 use rumormill_core::{NodeId, Writer};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -19,9 +21,15 @@ use tokio::time::{sleep, timeout};
 /// propagation delay.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Maximum number of concurrent requests to one peer. A delete can depend on hundreds of writers.
+const REQUESTS_MAX: usize = 8;
+
 impl NodeHandle {
     /// Waits until `count` other nodes have all writes in memory that this node has made so far. Returns the
     /// number of nodes that acknowledged them, at most `count`.
+    ///
+    /// This includes the outcome of a delete or a removal that changed nothing, because another node had already
+    /// removed the data. A node then counts only if it has that earlier removal.
     ///
     /// The result is lower if the cluster has too few members, or if too few respond within 2 s. The writes
     /// take effect and are replicated in either case. Concurrent calls share their messages.
@@ -51,33 +59,59 @@ impl NodeHandle {
     }
 }
 
+/// The tasks that poll one peer.
+struct PolledPeer {
+    /// The sequence number that each writer's task waits for.
+    wanted: HashMap<Writer, watch::Sender<u32>>,
+    permits: Arc<Semaphore>,
+}
+
+impl Default for PolledPeer {
+    fn default() -> Self {
+        Self { wanted: HashMap::new(), permits: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+    }
+}
+
 /// Serves the engine's queries until the node stops.
 pub(crate) async fn query_released_peers(node: NodeHandle, mut queries: mpsc::UnboundedReceiver<Query>) {
-    let mut wanted: HashMap<NodeId, watch::Sender<(Writer, u32)>> = HashMap::new();
+    let mut peers: HashMap<NodeId, PolledPeer> = HashMap::new();
     let mut tasks = JoinSet::new();
     while let Some(Query { peer, writer, sequence }) = queries.recv().await {
-        while tasks.try_join_next().is_some() {}
-        wanted.retain(|_, task| !task.is_closed());
-        let latest = (writer, sequence);
-        if wanted.get(&peer).is_none_or(|task| task.send(latest.clone()).is_err()) {
-            let (sender, receiver) = watch::channel(latest);
-            wanted.insert(peer.clone(), sender);
-            tasks.spawn(poll(node.clone(), peer, receiver));
+        while tasks.try_join_next().is_some() {
+            peers.retain(|_, polled| {
+                polled.wanted.retain(|_, task| !task.is_closed());
+                !polled.wanted.is_empty()
+            });
+        }
+        let polled = peers.entry(peer.clone()).or_default();
+        if polled.wanted.get(&writer).is_none_or(|task| task.send(sequence).is_err()) {
+            let (sender, receiver) = watch::channel(sequence);
+            polled.wanted.insert(writer.clone(), sender);
+            tasks.spawn(poll(node.clone(), peer, writer, receiver, polled.permits.clone()));
         }
     }
 }
 
 /// Polls `peer` until it has the wanted writes, and reports its progress to the engine. Returns when no further
 /// writes have been wanted for [`ACKS_TIMEOUT`].
-async fn poll(node: NodeHandle, peer: NodeId, mut wanted: watch::Receiver<(Writer, u32)>) {
+async fn poll(
+    node: NodeHandle,
+    peer: NodeId,
+    writer: Writer,
+    mut wanted: watch::Receiver<u32>,
+    permits: Arc<Semaphore>,
+) {
     let Ok(client) = peers::client(&node, &peer, Role::Read).await else { return };
     let limit = Duration::from_micros(ACKS_TIMEOUT.as_micros());
     loop {
-        let (writer, sequence) = wanted.borrow_and_update().clone();
+        let sequence = *wanted.borrow_and_update();
         let path = format!("seen/{}/{}", writer.node, writer.generation.0);
         let received = async {
             loop {
-                if let Ok(SeenView { writes }) = client.get(&path).await
+                let permit = permits.acquire().await;
+                let response = client.get(&path).await;
+                drop(permit);
+                if let Ok(SeenView { writes }) = response
                     && writes >= sequence
                 {
                     return writes;
@@ -87,6 +121,7 @@ async fn poll(node: NodeHandle, peer: NodeId, mut wanted: watch::Receiver<(Write
         };
         if let Ok(writes) = timeout(limit, received).await {
             let peer = peer.clone();
+            let writer = writer.clone();
             // If the node has stopped, this task is about to be aborted.
             let _ =
                 node.call(move |driver| driver.engine.report_ack(&peer, &writer, writes, driver.now())).await;

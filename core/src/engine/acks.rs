@@ -38,12 +38,16 @@ const STAGES: [Stage; 4] = [
 impl<S: State> Engine<S> {
     /// Starts waiting until `count` other nodes have received all writes that this node has made so far.
     ///
+    /// If a delete or a removal found some or all of its data already removed, these nodes must also have received
+    /// the writes that removed it.
+    ///
     /// [`poll_ack`](Self::poll_ack) returns the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
     /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
     pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
         self.tick(now);
         let prefix = self.own_prefix();
-        let id = self.ack_waits.begin(prefix.unwrap_or_default(), count, now);
+        let dependencies = self.state.take_dependencies();
+        let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, now);
         if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
             self.ack_waits.finish(true, now);
         }
@@ -62,7 +66,12 @@ impl<S: State> Engine<S> {
     /// [`AckEvent::Query`].
     pub fn report_ack(&mut self, peer: &NodeId, writer: &Writer, sequence: u32, now: Instant) {
         self.tick(now);
-        self.on_ack(peer, Prefix { generation: writer.generation, sequence }, now);
+        if writer.node == self.config.id && writer.generation == self.ack_waits.generation() {
+            self.ack_waits.on_ack(peer, Prefix { generation: writer.generation, sequence }, 0, now);
+        } else {
+            self.ack_waits.on_dependency_report(peer, writer, sequence, now);
+        }
+        self.resume_ack_request(peer);
     }
 
     /// Sets whether acknowledged writes are subject to the rate limiter. Defaults to [`AckLimit::Auto`].
@@ -77,15 +86,16 @@ impl<S: State> Engine<S> {
     /// Handles the request and the acknowledgement in a frame's extensions.
     pub(super) fn on_ack_extensions(&mut self, from: &NodeId, extensions: &Extensions, now: Instant) {
         if let Some(request) = extensions.ack_request {
-            self.ack_requests.on_request(from, request, now);
+            self.ack_requests.on_request(from, request, extensions.ack_dependencies.clone(), now);
         }
         if let Some(ack) = extensions.ack {
-            self.on_ack(from, ack, now);
+            self.ack_waits.on_ack(from, ack, extensions.ack_revision, now);
+            self.resume_ack_request(from);
         }
     }
 
-    fn on_ack(&mut self, from: &NodeId, ack: Prefix, now: Instant) {
-        self.ack_waits.on_ack(from, ack, now);
+    /// Flushes a request that may have been waiting for the response to the previous one.
+    fn resume_ack_request(&mut self, from: &NodeId) {
         if self.pending.get(from).is_some_and(|outbox| outbox.ack_request) {
             self.pending.on_link(from);
         }
@@ -111,7 +121,7 @@ impl<S: State> Engine<S> {
             let stage = &STAGES[next - 1];
             let peers = self.select_acknowledgers(wait.count as usize, stage, now);
             for peer in peers.iter().filter(|_| is_confirmed) {
-                if self.ack_waits.want(peer, wait.sequence, stage.dials > 0, now) {
+                if self.ack_waits.want(peer, &wait, stage.dials > 0, now) {
                     self.outbox(peer).ack_request = true;
                 }
             }
@@ -161,20 +171,24 @@ impl<S: State> Engine<S> {
             && self.ack_waits.is_ready_for_request(peer)
     }
 
-    /// Returns the request to attach to the next message for `peer`. If the peer would ignore it, the driver
-    /// is told to query the peer instead.
-    pub(super) fn take_ack_request(&mut self, peer: &NodeId) -> Option<Prefix> {
-        let request = self.ack_waits.take_request(peer)?;
+    /// Adds the pending request for `peer` to a message's extensions. The driver queries the peer for any part of
+    /// the request that the peer would ignore.
+    pub(super) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
+        let Some(request) = self.ack_waits.take_request(peer) else { return };
         if self.links.can(peer, wire::ACKS) {
-            return Some(request);
+            extensions.ack_request = Some(request);
+        } else {
+            let writer = Writer { node: self.config.id.clone(), generation: request.generation };
+            self.ack_waits.query(peer, writer, request.sequence);
         }
-        let writer = Writer { node: self.config.id.clone(), generation: request.generation };
-        self.ack_waits.events.push_back(AckEvent::Query {
-            peer: peer.clone(),
-            writer,
-            sequence: request.sequence,
-        });
-        None
+        let Some(request) = self.ack_waits.take_dependency_request(peer) else { return };
+        if self.links.can(peer, wire::DEPENDENCIES) {
+            extensions.ack_dependencies = Some(request);
+        } else {
+            for dependency in request.dependencies {
+                self.ack_waits.query(peer, dependency.writer, dependency.sequence);
+            }
+        }
     }
 
     /// Acknowledges the requested writes that have arrived, and starts anti-entropy for those that are late.
@@ -188,10 +202,14 @@ impl<S: State> Engine<S> {
             } else {
                 let generation = request.generation;
                 let sequence = self.state.received_up_to(&Writer { node: peer.clone(), generation });
+                request.missing.dependencies.retain(|dependency| !self.state.has_received(dependency));
                 match request.respond(sequence, now) {
                     Some(Response::Ack) => {
-                        let ack =
-                            Extensions { ack: Some(Prefix { generation, sequence }), ..Default::default() };
+                        let ack = Extensions {
+                            ack: Some(Prefix { generation, sequence }),
+                            ack_revision: request.missing.revision,
+                            ..Default::default()
+                        };
                         self.send_extended(link, &peer, Outgoing::empty(Cause::Answer), ack);
                     }
                     Some(Response::Repair) => {

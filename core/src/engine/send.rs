@@ -259,7 +259,7 @@ impl<S: State> Engine<S> {
         let mut extensions =
             Extensions { until, instances, notes, tree_s: self.broadcast.tree_s(self.now), ..extra };
         if requests_ack {
-            extensions.ack_request = self.take_ack_request(to);
+            self.attach_ack_request(to, &mut extensions);
         }
         if message.kind().has_sync_flag() {
             extensions.sync = self.sync_flag();

@@ -116,6 +116,18 @@ pub struct Batch {
     pub is_progress: bool,
 }
 
+/// Writes of another writer that a peer needs before it can acknowledge this node's operations. For example, a
+/// delete of a key that was already deleted depends on the earlier delete.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dependency {
+    pub(crate) writer: Writer,
+    /// A peer that has every write of `writer` up to this sequence number satisfies the dependency.
+    pub(crate) sequence: u32,
+    /// The exact set of required writes, which can have gaps, in the state's own encoding.
+    pub(crate) writes: Vec<u8>,
+}
+
 /// The error returned for a malformed delta, such as one with an out-of-range sequence number or an oversized
 /// value. The state is unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -303,6 +315,17 @@ pub trait State: Sized {
     fn received_up_to(&self, writer: &Writer) -> u32 {
         let _ = writer;
         0
+    }
+
+    /// Returns the dependencies of the local operations so far, or nothing if they have not changed since the
+    /// previous call. Each one includes the earlier dependencies on the same writer.
+    fn take_dependencies(&mut self) -> Vec<Dependency> {
+        Vec::new()
+    }
+
+    /// Returns `true` if this state has seen all writes in a peer's `dependency`.
+    fn has_received(&self, dependency: &Dependency) -> bool {
+        self.received_up_to(&dependency.writer) >= dependency.sequence
     }
 
     /// Returns the next time at which [`expire`](Self::expire) must be called, if any.

@@ -123,6 +123,8 @@ impl Store {
         if was_in {
             self.clear(&mut edit, &place);
         }
+        let tombstones = self.dots(&place);
+        self.removals.record(&tombstones);
         Ok((was_in, self.finish(edit)))
     }
 
@@ -169,6 +171,8 @@ impl Store {
         for place in self.visible_places(key) {
             self.clear(&mut edit, &place);
         }
+        let tombstones = self.dots_of_key(key);
+        self.removals.record(&tombstones);
         (!edit.rumors.is_empty(), self.finish(edit))
     }
 
@@ -255,6 +259,13 @@ impl Store {
     /// Returns the IDs of the writes stored under the entry key `place`.
     fn dots(&self, place: &Place) -> Vec<Dot> {
         self.entry(place).iter().map(|write| write.dot).collect()
+    }
+
+    /// Returns the IDs of the writes of every kind that are stored under `key`.
+    fn dots_of_key(&self, key: &Key) -> Vec<Dot> {
+        let start = Place::group_text(key.as_str(), Kind::ALL[0]);
+        let entries = self.entries.iter_from(&start).take_while(|(place, _)| place.key() == key.as_str());
+        entries.flat_map(|(_, entry)| entry).map(|write| write.dot).collect()
     }
 
     /// Makes a local write that supersedes `replaced`.

@@ -14,7 +14,7 @@
 //! their writes), `entries` (the table that stores them), `delta` (the transfer format), `rumors` (broadcast
 //! of single writes), `repair` and `sync_request` (anti-entropy in batches), `edit` (local writes), `counter`,
 //! `expiry` (expiry and tombstone collection), `memory` (the memory estimate), `unconfirmed`, `read`,
-//! `save` and `facts`.
+//! `dependencies`, `save` and `facts`.
 //!
 //! The tests check these invariants after every step:
 //!
@@ -41,6 +41,7 @@ mod sync_request;
 mod repair;
 mod deficit;
 mod edit;
+mod dependencies;
 mod counter;
 mod expiry;
 mod facts;
@@ -76,7 +77,9 @@ use crate::base::shared::Shared;
 use crate::hash::{StateHash, chain, part};
 use crate::id::{Generation, NodeId, Writer};
 use crate::state::hlc::Hlc;
-use crate::state::{self, Batch, Change, Comparison, DecodeError, InvalidDelta, Part, State, Version};
+use crate::state::{
+    self, Batch, Change, Comparison, DecodeError, Dependency, InvalidDelta, Part, State, Version,
+};
 use crate::time::{Duration, Instant};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -84,6 +87,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use context::Context;
 use deficit::Deficit;
+use dependencies::Removals;
 use entries::Entries;
 use facts::Ledger;
 use memory::Memory;
@@ -163,6 +167,7 @@ pub struct Store {
     questions: Questions,
     repair: Repair,
     deficit: Deficit,
+    removals: Removals,
     unsaved: Unsaved,
     doubt: Unconfirmed,
     /// The recent facts, if they are recorded.
@@ -236,6 +241,7 @@ impl Store {
             questions: Questions::default(),
             repair: Repair::default(),
             deficit: Deficit::default(),
+            removals: Removals::default(),
             unsaved: Unsaved::default(),
             doubt,
             ledger: None,
@@ -522,6 +528,14 @@ impl State for Store {
 
     fn received_up_to(&self, writer: &Writer) -> u32 {
         self.seen_up_to(writer)
+    }
+
+    fn take_dependencies(&mut self) -> Vec<Dependency> {
+        self.removal_dependencies()
+    }
+
+    fn has_received(&self, dependency: &Dependency) -> bool {
+        self.has_seen_dependency(dependency)
     }
 
     fn may_tell(&self) -> bool {

@@ -1,13 +1,15 @@
 //! The bookkeeping of write acknowledgements, for both the node that waits and the peers that respond.
 //!
 //! Acknowledgements are cumulative: a peer reports the sequence number up to which it has received every
-//! write of the requesting node. One response therefore completes all earlier waits. `engine::acks` selects
-//! the peers and sends the messages.
+//! write of the requesting node. One response therefore completes all earlier waits. The same applies to the
+//! revisions of the [dependencies](super::dependencies). `engine::acks` selects the peers and sends the messages.
 
+use super::dependencies::Dependencies;
 use crate::id::{Generation, NodeId, Writer};
 use crate::ordered::Map;
+use crate::state::Dependency;
 use crate::time::{Duration, Instant};
-use crate::wire::Prefix;
+use crate::wire::{DependencyRequest, Prefix};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -39,13 +41,14 @@ pub enum AckEvent {
         /// The number of peers that acknowledged the writes, up to the requested number.
         acks: u32,
     },
-    /// A peer runs a release before 0.2.0, which sends no acknowledgements. If the driver can query that peer
-    /// in another way, it passes the result to [`Engine::report_ack`](crate::Engine::report_ack).
+    /// A peer runs a release that cannot acknowledge these writes: before 0.2.0 any writes, and before 0.3.0 those
+    /// of other writers. If the driver can query that peer in another way, it passes the result to
+    /// [`Engine::report_ack`](crate::Engine::report_ack). One peer can have queries about several writers.
     #[non_exhaustive]
     Query {
         /// The peer.
         peer: NodeId,
-        /// This node's writer ID.
+        /// This node's writer ID, or that of an earlier removal on which one of its own depends.
         writer: Writer,
         /// The sequence number up to which the peer must have received the writes.
         sequence: u32,
@@ -57,7 +60,9 @@ pub enum AckEvent {
 pub(crate) struct Wait {
     id: AckId,
     /// The sequence number of the last write that must be acknowledged.
-    pub(crate) sequence: u32,
+    sequence: u32,
+    /// The revision of the dependencies that must be confirmed.
+    revision: u64,
     /// The requested number of acknowledgements.
     pub(crate) count: u32,
     /// The number of acknowledgements that ends the wait. It is below `count` if there are too few members.
@@ -73,12 +78,41 @@ struct Peer {
     wanted: u32,
     sent: Option<u32>,
     acked: Option<u32>,
+    /// The revisions of the dependencies that are wanted from the peer, were sent to it, and were confirmed by it.
+    wanted_revision: u64,
+    sent_revision: u64,
+    acked_revision: u64,
+    /// The results of the driver's queries about other writers, if the peer cannot confirm dependencies itself.
+    reported: Map<Writer, u32>,
     /// Since when the peer's next acknowledgement has been awaited.
     awaited_since: Option<Instant>,
     slow_until: Option<Instant>,
 }
 
 impl Peer {
+    fn has_acknowledged(&self, wait: &Wait) -> bool {
+        self.acked >= Some(wait.sequence) && self.acked_revision >= wait.revision
+    }
+
+    fn is_awaited(&self) -> bool {
+        self.acked < Some(self.wanted) || self.acked_revision < self.wanted_revision
+    }
+
+    fn has_reported(&self, dependency: &Dependency) -> bool {
+        self.reported.get(&dependency.writer).is_some_and(|sequence| *sequence >= dependency.sequence)
+    }
+
+    /// Records that the peer has this node's writes up to `sequence`, and the dependencies up to `revision`.
+    fn advance(&mut self, sequence: Option<u32>, revision: u64, now: Instant) {
+        if sequence <= self.acked && revision <= self.acked_revision {
+            return;
+        }
+        self.acked = self.acked.max(sequence);
+        self.acked_revision = self.acked_revision.max(revision);
+        self.slow_until = self.is_overdue(now).then(|| now + SLOW_FOR);
+        self.awaited_since = self.is_awaited().then_some(now);
+    }
+
     fn is_overdue(&self, now: Instant) -> bool {
         self.awaited_since.is_some_and(|since| now.since(since) >= SLOW_AFTER)
     }
@@ -90,20 +124,29 @@ pub(crate) struct AckWaits {
     last_id: u64,
     /// The generation of the writer ID to which all sequence numbers refer.
     generation: Generation,
+    dependencies: Dependencies,
     pub(crate) waits: Vec<Wait>,
     peers: Map<NodeId, Peer>,
     pub(crate) events: VecDeque<AckEvent>,
 }
 
 impl AckWaits {
-    /// Starts a wait for the writes in `prefix`.
-    pub(crate) fn begin(&mut self, prefix: Prefix, count: u32, now: Instant) -> AckId {
+    /// Starts a wait for the writes in `prefix`, for `dependencies`, and for the dependencies of all earlier waits.
+    pub(crate) fn begin(
+        &mut self,
+        prefix: Prefix,
+        dependencies: Vec<Dependency>,
+        count: u32,
+        now: Instant,
+    ) -> AckId {
         if prefix.generation != self.generation {
             self.restart(prefix, now);
         }
         self.last_id += 1;
         let (id, sequence) = (AckId(self.last_id), prefix.sequence);
-        self.waits.push(Wait { id, sequence, count, goal: count, since: now, select_at: now });
+        self.dependencies.update(dependencies);
+        let revision = self.dependencies.revision();
+        self.waits.push(Wait { id, sequence, revision, count, goal: count, since: now, select_at: now });
         id
     }
 
@@ -128,16 +171,17 @@ impl AckWaits {
         }
     }
 
-    /// Records that `peer` should acknowledge `sequence`. Returns `true` if a request must be queued. With
+    /// Records that `peer` should acknowledge `wait`. Returns `true` if a request must be queued. With
     /// `repeat`, that includes a request that has been sent already.
-    pub(crate) fn want(&mut self, peer: &NodeId, sequence: u32, repeat: bool, now: Instant) -> bool {
+    pub(crate) fn want(&mut self, peer: &NodeId, wait: &Wait, repeat: bool, now: Instant) -> bool {
         let peer = self.peers.or_default(peer.clone());
-        if peer.acked >= Some(sequence) {
+        if peer.has_acknowledged(wait) {
             return false;
         }
-        peer.wanted = peer.wanted.max(sequence);
+        peer.wanted = peer.wanted.max(wait.sequence);
+        peer.wanted_revision = peer.wanted_revision.max(wait.revision);
         peer.awaited_since.get_or_insert(now);
-        repeat || peer.sent < Some(sequence)
+        repeat || peer.sent < Some(wait.sequence) || peer.sent_revision < wait.revision
     }
 
     /// Returns the request to send to `peer`, and records it as sent.
@@ -147,9 +191,26 @@ impl AckWaits {
         Some(Prefix { generation: self.generation, sequence: peer.wanted })
     }
 
+    /// Returns the dependencies that `peer` has yet to confirm, and records them as sent.
+    pub(crate) fn take_dependency_request(&mut self, peer: &NodeId) -> Option<DependencyRequest> {
+        let peer = self.peers.get_mut(peer)?;
+        if peer.acked_revision >= peer.wanted_revision {
+            return None;
+        }
+        peer.sent_revision = self.dependencies.revision();
+        let dependencies = self.dependencies.after(peer.acked_revision).cloned().collect();
+        Some(DependencyRequest { revision: peer.sent_revision, dependencies })
+    }
+
+    /// Requests that the driver finds out whether `peer` has the writes of `writer` up to `sequence`.
+    pub(crate) fn query(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
+        self.events.push_back(AckEvent::Query { peer: peer.clone(), writer, sequence });
+    }
+
     /// Returns `true` if `peer` has acknowledged every request that was sent to it, and another one is needed.
     pub(crate) fn is_ready_for_request(&self, peer: &NodeId) -> bool {
-        self.peers.get(peer).is_some_and(|peer| peer.sent <= peer.acked && peer.acked < Some(peer.wanted))
+        let Some(peer) = self.peers.get(peer) else { return false };
+        peer.sent <= peer.acked && peer.sent_revision <= peer.acked_revision && peer.is_awaited()
     }
 
     pub(crate) fn is_slow(&self, peer: &NodeId, now: Instant) -> bool {
@@ -157,13 +218,32 @@ impl AckWaits {
     }
 
     /// Records an acknowledgement. It counts only for the writes that were requested from this peer.
-    pub(crate) fn on_ack(&mut self, from: &NodeId, ack: Prefix, now: Instant) {
+    pub(crate) fn on_ack(&mut self, from: &NodeId, ack: Prefix, revision: u64, now: Instant) {
         let Some(peer) = self.peers.get_mut(from) else { return };
-        let acked = peer.sent.min(Some(ack.sequence));
-        if ack.generation == self.generation && acked > peer.acked {
-            peer.acked = acked;
-            peer.slow_until = peer.is_overdue(now).then(|| now + SLOW_FOR);
-            peer.awaited_since = (acked < Some(peer.wanted)).then_some(now);
+        if ack.generation == self.generation {
+            peer.advance(peer.sent.min(Some(ack.sequence)), peer.sent_revision.min(revision), now);
+        }
+    }
+
+    /// Records the result of a query about a dependency.
+    pub(crate) fn on_dependency_report(
+        &mut self,
+        from: &NodeId,
+        writer: &Writer,
+        sequence: u32,
+        now: Instant,
+    ) {
+        let Some(peer) = self.peers.get_mut(from) else { return };
+        peer.reported.insert(writer.clone(), sequence);
+        if self.dependencies.after(peer.acked_revision).all(|dependency| peer.has_reported(dependency)) {
+            self.confirm_dependencies(from, now);
+        }
+    }
+
+    /// Records that `peer` satisfies all current dependencies.
+    pub(crate) fn confirm_dependencies(&mut self, peer: &NodeId, now: Instant) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.advance(None, self.dependencies.revision(), now);
         }
     }
 
@@ -171,7 +251,7 @@ impl AckWaits {
     pub(crate) fn finish(&mut self, all: bool, now: Instant) {
         let Self { waits, peers, events, .. } = self;
         waits.retain(|wait| {
-            let acks = peers.values().filter(|peer| peer.acked >= Some(wait.sequence)).count() as u32;
+            let acks = peers.values().filter(|peer| peer.has_acknowledged(wait)).count() as u32;
             let is_done = all || acks >= wait.goal || now >= wait.since + ACKS_TIMEOUT;
             if is_done {
                 events.push_back(AckEvent::Done { id: wait.id, acks: acks.min(wait.count) });
@@ -199,6 +279,8 @@ pub(crate) struct Request {
     lowest: u32,
     /// The highest requested sequence number.
     highest: u32,
+    /// The latest requested revision, with those of its dependencies that have not arrived yet.
+    pub(crate) missing: DependencyRequest,
     /// When to start anti-entropy with the peer.
     repair_at: Option<Instant>,
 }
@@ -214,7 +296,7 @@ pub(crate) enum Response {
 impl Request {
     /// Returns the next step, given that the peer's writes have been received up to `received`.
     pub(crate) fn respond(&mut self, received: u32, now: Instant) -> Option<Response> {
-        if received >= self.lowest {
+        if received >= self.lowest && self.missing.dependencies.is_empty() {
             (self.lowest, self.repair_at) = (received.saturating_add(1), Some(now + REPAIR_AFTER));
             return Some(Response::Ack);
         }
@@ -240,16 +322,26 @@ impl AckRequests {
         &mut self,
         from: &NodeId,
         Prefix { generation, sequence }: Prefix,
+        dependencies: Option<DependencyRequest>,
         now: Instant,
     ) {
-        let (lowest, highest, repair_at) = match self.0.get(from) {
-            Some(known) if known.generation == generation => {
-                (known.lowest.min(sequence), known.highest.max(sequence), known.repair_at)
-            }
-            _ => (sequence, sequence, None),
+        let mut request = match self.0.remove(from) {
+            Some(known) if known.generation == generation => known,
+            _ => Request {
+                generation,
+                lowest: sequence,
+                highest: sequence,
+                missing: DependencyRequest::default(),
+                repair_at: None,
+            },
         };
-        let repair_at = repair_at.or(Some(now + REPAIR_AFTER));
-        self.0.insert(from.clone(), Request { generation, lowest, highest, repair_at });
+        request.lowest = request.lowest.min(sequence);
+        request.highest = request.highest.max(sequence);
+        request.repair_at.get_or_insert(now + REPAIR_AFTER);
+        if let Some(dependencies) = dependencies {
+            request.missing = dependencies;
+        }
+        self.0.insert(from.clone(), request);
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {

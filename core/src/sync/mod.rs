@@ -5,6 +5,7 @@
 //! how a write was first broadcast.
 
 pub(crate) mod acks;
+mod dependencies;
 pub(crate) mod first_sync;
 mod instances;
 pub(crate) mod lists;

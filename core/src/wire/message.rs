@@ -6,7 +6,7 @@ use crate::config::Mode;
 use crate::hash::StateHash;
 use crate::id::{Address, Generation, Incarnation, NodeId};
 use crate::membership::member::Member;
-use crate::state::WriteId;
+use crate::state::{Dependency, WriteId};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -49,6 +49,13 @@ pub(crate) const INSTANCES: u64 = 128;
 
 /// Feature bit in a [`Hello`]: the sender uses `Extensions::notes`.
 pub(crate) const NOTES: u64 = 256;
+
+/// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_dependencies`.
+pub(crate) const DEPENDENCIES: u64 = 512;
+
+/// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
+/// [`FRAME_BYTES_MAX`] leaves room.
+const DEPENDENCIES_MAX: usize = 1 << 16;
 
 /// Maximum number of hashes in the `writers` list of an [`Origin`].
 pub(crate) const ORIGIN_MAX: usize = 32;
@@ -138,6 +145,21 @@ pub(crate) struct Extensions {
     /// Data about the message's writes, as encoded by `State::notes`. Set on `Rumor` and `Delta` messages.
     #[serde(default)]
     pub(crate) notes: Vec<u8>,
+    /// The writes of other writers that the receiver must also have before it responds to `ack_request`.
+    #[serde(default)]
+    pub(crate) ack_dependencies: Option<DependencyRequest>,
+    /// The revision of the `ack_dependencies` that the sender has satisfied. Set together with `ack`.
+    #[serde(default)]
+    pub(crate) ack_revision: u64,
+}
+
+/// The dependencies that a peer has not confirmed yet. See `sync::dependencies`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DependencyRequest {
+    /// The number with which the peer confirms them.
+    pub(crate) revision: u64,
+    #[serde(deserialize_with = "record::bounded::<DEPENDENCIES_MAX, _, _>")]
+    pub(crate) dependencies: Vec<Dependency>,
 }
 
 /// The writes of one node from the first up to a sequence number.

@@ -6,6 +6,7 @@ mod leave;
 mod engines;
 mod first_sync;
 mod acks;
+mod acked_removals;
 mod browser_clients;
 mod faulty_peer;
 mod instances;

@@ -21,19 +21,31 @@ pub(crate) fn versions_acknowledge_each_other(
     until("the cluster to form", || Ok(nodes.iter().all(|node| node.alive().is_ok_and(|alive| alive == 4))))?;
     let token = released.ask("token --role write")?;
     for (number, node) in nodes.iter().cycle().take(WRITES).enumerate() {
-        let host = node.url().rsplit('/').next().context("a URL without a host")?;
-        let (mut stream, body) = (TcpStream::connect(host)?, r#"{"value":1}"#);
-        write!(
-            stream,
-            "PUT /api/v1/keys/k{number}?acks=3 HTTP/1.1\r\nhost: {host}\r\nauthorization: Bearer {}\r\n\
-             content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
-            token.trim(),
-            body.len()
-        )?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response)?;
-        let is_acknowledged = response.starts_with("HTTP/1.1 200") && response.contains("rumormill-acks: 3");
-        ensure!(is_acknowledged, "node {} responded:\n{response}", node.name());
+        write(node, &token, "PUT", &format!("k{number}"), r#"{"value":1}"#)?;
     }
-    Ok(format!("{WRITES} writes with acks=3"))
+    // Only the first delete of each key changes anything, so the others depend on another node's write.
+    for first in 0..nodes.len() {
+        for node in nodes.iter().cycle().skip(first).take(nodes.len()) {
+            write(node, &token, "DELETE", &format!("k{first}"), "")?;
+        }
+    }
+    Ok(format!("{WRITES} writes and repeated deletes with acks=3"))
+}
+
+/// Sends a write, and fails unless three other nodes acknowledge it.
+fn write(node: &Node, token: &str, method: &str, key: &str, body: &str) -> anyhow::Result<()> {
+    let host = node.url().rsplit('/').next().context("a URL without a host")?;
+    let mut stream = TcpStream::connect(host)?;
+    write!(
+        stream,
+        "{method} /api/v1/keys/{key}?acks=3 HTTP/1.1\r\nhost: {host}\r\nauthorization: Bearer {}\r\n\
+         content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
+        token.trim(),
+        body.len()
+    )?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    let is_acknowledged = response.starts_with("HTTP/1.1 200") && response.contains("rumormill-acks: 3");
+    ensure!(is_acknowledged, "node {} responded to {method} {key}:\n{response}", node.name());
+    Ok(())
 }

@@ -19,6 +19,8 @@ mod conventions;
 mod nodes;
 /// Detection of nodes that are killed together.
 mod crashes;
+/// Acknowledgements while peers are unresponsive.
+mod acks;
 /// File encodings, paths and environment variable formats.
 mod files;
 /// Operational problems reported against other systems.

@@ -1,0 +1,70 @@
+//! The writes of other writers on which this store's deletes and removals depend.
+//!
+//! A delete writes tombstones only for the data that is still visible. If another writer has already removed some
+//! or all of the key's data, a peer can have every write of this store and still return that data. An
+//! acknowledgement must therefore also cover the other writer's tombstones.
+//!
+//! A collected tombstone no longer has a key, so every removal depends on all collected tombstones.
+
+use super::Store;
+use super::context::{NOTHING, SEEN_MAX, Seen};
+use super::runs::Runs;
+use super::write::Dot;
+use crate::base::record;
+use crate::ordered::Map;
+use crate::state::Dependency;
+use alloc::vec::Vec;
+
+/// The tombstones that local removals have found.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Removals {
+    /// The highest sequence number of such a tombstone, by local writer index.
+    highest: Map<u32, u32>,
+    /// Whether there has been a removal since the dependencies were last computed.
+    is_pending: bool,
+}
+
+impl Removals {
+    /// Records a removal, after which its key or element has only these `tombstones`.
+    pub(super) fn record(&mut self, tombstones: &[Dot]) {
+        self.is_pending = true;
+        for dot in tombstones {
+            let highest = self.highest.or_default(dot.writer);
+            *highest = dot.sequence.max(*highest);
+        }
+    }
+}
+
+impl Store {
+    /// Implements [`State::take_dependencies`](crate::State::take_dependencies).
+    pub(super) fn removal_dependencies(&mut self) -> Vec<Dependency> {
+        let mut dependencies = Vec::new();
+        if !core::mem::take(&mut self.removals.is_pending) {
+            return dependencies;
+        }
+        for (id, known) in self.context.iter() {
+            let found = self.removals.highest.get(&id).copied().unwrap_or(0);
+            let sequence = found.max(known.purged);
+            if sequence == 0 || id == self.own {
+                continue;
+            }
+            // Require only the writes that this store has seen. The others may have been lost with their writer.
+            let mut required = self.seen_of(id).into_owned();
+            let last = required.last();
+            if last > sequence {
+                required.remove(&Runs::from_iter([(sequence + 1, last)]));
+            }
+            let writes = record::encode(&required);
+            dependencies.push(Dependency { writer: known.writer.clone(), sequence, writes });
+        }
+        dependencies
+    }
+
+    /// Implements [`State::has_received`](crate::State::has_received).
+    pub(super) fn has_seen_dependency(&self, dependency: &Dependency) -> bool {
+        let Ok(required) = record::decode::<Seen>(&dependency.writes) else { return false };
+        let seen = self.context.find(&dependency.writer).map(|id| self.seen_of(id));
+        let seen = seen.as_deref().unwrap_or(&NOTHING);
+        required.len_with(seen) <= SEEN_MAX && required.without(seen, "").is_empty()
+    }
+}
