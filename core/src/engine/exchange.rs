@@ -112,6 +112,7 @@ impl<S: State> Engine<S> {
                     if flag == SyncFlag::SYNCED && !self.links.is_browser_client(from) {
                         self.instances.on_equal_members(self.membership.list());
                     }
+                    self.on_down_hash(from, extensions.down_hash);
                 } else if self.broadcast.throttle.should_send_list(from, self.pace(), now) {
                     self.outbox(from).list = Some(List::Parts);
                 }
@@ -373,12 +374,17 @@ impl<S: State> Engine<S> {
             .filter(|update| update.member.ahead(now) <= AHEAD_MAX);
         let mut denied = false;
         let mut fresh: Vec<NodeId> = Vec::new();
-        for update in update {
-            if update.member.id == self.config.id {
-                denied |= self.on_own_record(update.member.clone());
-                self.refute_suspicion(&update.member, from);
-            } else {
-                fresh.extend(self.on_member_update(update, from));
+        if let Some(down) = &extensions.down_records {
+            let updates: Vec<&MemberUpdate> = update.collect();
+            self.on_down_records(from, &updates, &down.doubted);
+        } else {
+            for update in update {
+                if update.member.id == self.config.id {
+                    denied |= self.on_own_record(update.member.clone());
+                    self.refute_suspicion(&update.member, from);
+                } else {
+                    fresh.extend(self.on_member_update(update, from));
+                }
             }
         }
         let patchable = self.on_instance_sync(from, records, extensions, &mut fresh);

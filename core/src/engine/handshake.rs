@@ -37,6 +37,7 @@ impl<S: State> Engine<S> {
                 | wire::ORIGINS
                 | wire::ACKS
                 | wire::DEPENDENCIES
+                | wire::DOWN_RECORDS
                 | if self.instances.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
                 | self.sync_flag().to_features()

@@ -18,6 +18,7 @@ mod commands;
 mod leave;
 mod detect;
 mod dissemination;
+mod down_members;
 mod deadline;
 pub mod event;
 mod exchange;
@@ -240,6 +241,7 @@ pub struct Engine<S: State> {
     ack_limit: AckLimit,
     /// The lost member that the current round is trying to reach.
     lost_tried: Option<NodeId>,
+    down_response: Option<down_members::DownResponse>,
     reports: BTreeMap<NodeId, (Instant, Report)>,
     /// The latest time that the driver has supplied.
     now: Instant,
@@ -314,6 +316,7 @@ impl<S: State> Engine<S> {
             ack_requests: AckRequests::default(),
             ack_limit: AckLimit::default(),
             lost_tried: None,
+            down_response: None,
             reports: BTreeMap::new(),
             now,
             next_round: now + first,

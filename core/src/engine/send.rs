@@ -264,6 +264,9 @@ impl<S: State> Engine<S> {
         if message.kind().has_sync_flag() {
             extensions.sync = self.sync_flag();
         }
+        if message.kind() == MessageKind::Summary && self.exchanges_down_records(to) {
+            extensions.down_hash = self.membership.list().down_hash();
+        }
         if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
             extensions.deficit = self.state.deficit();
         }

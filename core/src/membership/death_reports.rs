@@ -6,7 +6,8 @@
 //!
 //! A node that was partitioned treats its own `Down` records as doubtful. It does not forward them, and it
 //! drops one as soon as a peer reports the member as alive. Other nodes ignore its reports until it has been
-//! back for a while.
+//! back for a while. Only `engine::down_members` passes such a record on, to nodes that do not list the member as
+//! active.
 
 use super::Membership;
 use super::detector::RETURNING;
@@ -99,6 +100,13 @@ impl Membership {
     pub(crate) fn doubt_deaths(&mut self) {
         let down = self.list.iter().filter(|member| member.status == Status::Down);
         self.deaths.doubted = down.map(|member| member.id.clone()).collect();
+    }
+
+    /// Marks a member's `Down` record as doubtful, because the peer that supplied it doubts it.
+    pub(crate) fn doubt_death(&mut self, id: &NodeId) {
+        if self.list.status(id) == Some(Status::Down) {
+            self.deaths.doubted.insert(id.clone());
+        }
     }
 
     /// Removes and returns a doubtful `Down` record if `told` reports the same incarnation as active.

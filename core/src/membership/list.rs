@@ -75,6 +75,8 @@ struct List {
     /// The hash of each of the `PARTS_MAX` buckets, computed like `hash`. Empty until the first record
     /// is added.
     part_hashes: Vec<u32>,
+    /// Hash of the records that are down, except those of client nodes.
+    down_hash: u32,
 }
 
 impl Members {
@@ -152,6 +154,11 @@ impl Members {
     /// Returns a hash of the list, ignoring members that are down or have left.
     pub fn hash(&self) -> StateHash {
         self.0.hash
+    }
+
+    /// Returns a hash of the members that are down, ignoring client nodes. It is 0 if there are none.
+    pub(crate) fn down_hash(&self) -> u32 {
+        self.0.down_hash
     }
 
     /// Returns the number of parts into which to divide this list for comparison. A short list has one part.
@@ -323,6 +330,8 @@ impl List {
             self.hash.toggle(hash);
             self.part_hashes.resize(PARTS_MAX, 0);
             self.part_hashes[usize::from(self.parts[at])] ^= hash as u32;
+        } else if self.records[at].is_down_node() {
+            self.down_hash ^= self.hashes[at] as u32;
         }
     }
 }

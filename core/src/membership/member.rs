@@ -136,6 +136,11 @@ impl Member {
         self.status.is_active() && !self.is_client()
     }
 
+    /// Returns `true` if the member is down and is not a client node, which would soon be marked as left.
+    pub(crate) fn is_down_node(&self) -> bool {
+        self.status == Status::Down && !self.is_client()
+    }
+
     /// Returns the merge of two records of the same member. The operation is commutative, associative and
     /// idempotent.
     #[doc(alias = "merge")]

@@ -5,6 +5,7 @@ use crate::base::record::{self, Record};
 use crate::config::Mode;
 use crate::hash::StateHash;
 use crate::id::{Address, Generation, Incarnation, NodeId};
+use crate::membership::list::MEMBERS_MAX;
 use crate::membership::member::Member;
 use crate::state::{Dependency, WriteId};
 use alloc::string::String;
@@ -52,6 +53,9 @@ pub(crate) const NOTES: u64 = 256;
 
 /// Feature bit in a [`Hello`]: the sender responds to `Extensions::ack_dependencies`.
 pub(crate) const DEPENDENCIES: u64 = 512;
+
+/// Feature bit in a [`Hello`]: the sender sets `Extensions::down_hash`, and understands [`DownRecords`].
+pub(crate) const DOWN_RECORDS: u64 = 1_024;
 
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
@@ -151,6 +155,21 @@ pub(crate) struct Extensions {
     /// The revision of the `ack_dependencies` that the sender has satisfied. Set together with `ack`.
     #[serde(default)]
     pub(crate) ack_revision: u64,
+    /// The hash of the sender's `Down` records, or 0 if it has none. Set on `Summary` messages.
+    #[serde(default)]
+    pub(crate) down_hash: u32,
+    /// Set on a `Members` message that responds to a differing `down_hash`, or corrects such a response.
+    #[serde(default)]
+    pub(crate) down_records: Option<DownRecords>,
+}
+
+/// Marks member records that must neither replace an active member's record nor be forwarded. See
+/// `engine::down_members`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DownRecords {
+    /// The members that may have been marked as down only because of a partition.
+    #[serde(deserialize_with = "record::bounded::<MEMBERS_MAX, _, _>")]
+    pub(crate) doubted: Vec<NodeId>,
 }
 
 /// The dependencies that a peer has not confirmed yet. See `sync::dependencies`.

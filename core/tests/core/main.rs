@@ -2,6 +2,7 @@
 
 mod snapshots;
 mod deaths;
+mod down_members;
 mod leave;
 mod engines;
 mod first_sync;

@@ -19,6 +19,7 @@ mod convergence;
 mod counters;
 mod dead;
 mod deleted;
+mod down_members;
 mod false_positives;
 mod forgotten;
 mod hashes;
@@ -57,7 +58,7 @@ pub enum Property {
     Convergence,
     /// A counter equals the sum of its increments.
     Counters,
-    /// Every node detects a stopped member within a bounded time.
+    /// Every node detects a stopped member within a bounded time, and all nodes then agree about it.
     Dead,
     /// Deleted data does not reappear.
     Deleted,

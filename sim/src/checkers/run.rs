@@ -11,6 +11,7 @@ use super::convergence::Convergence;
 use super::counters::Counters;
 use super::dead::Dead;
 use super::deleted::Deleted;
+use super::down_members::DownMembers;
 use super::expected::{self, Mismatch, Moment};
 use super::false_positives::FalsePositives;
 use super::fault_history::FaultHistory;
@@ -381,6 +382,7 @@ fn checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
         Box::new(Services),
         Box::new(Live::default()),
         Box::new(Dead),
+        Box::new(DownMembers::default()),
         Box::new(FalsePositives::default()),
         Box::new(Left::default()),
         Box::new(Forgotten::default()),

@@ -5,13 +5,14 @@
 //! produces the same scenario on every target. The [`checkers`](crate::checkers) verify the resulting runs.
 //!
 //! About 8 % of the seeds are rolling restarts over slow links with stalls, and about 5 % vary link limits, zones and
-//! paused nodes.
+//! paused nodes. About 3 % restart nodes after others have crashed permanently.
 //!
 //! Name conflicts are not generated. The tests of `rumormill-core` cover them.
 
 mod picker;
 mod broadcast;
 mod rolling;
+mod outage;
 mod setup;
 mod faults;
 mod work;
@@ -47,6 +48,9 @@ pub fn scenario(seed: u64) -> Scenario {
     }
     if picker.chance(5) {
         return broadcast_scenario(seed);
+    }
+    if picker.chance(4) {
+        return outage::scenario(seed, &mut picker);
     }
     draw(seed, Picker::new("swarm", seed), false)
 }

@@ -1,7 +1,7 @@
-use super::{Running, free_ports, rumormill, until, value};
+use super::{Process, Running, free_ports, rumormill, terminate, until, value};
 use std::net::TcpStream;
 use std::process::Stdio;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 struct Node {
     running: Running,
@@ -44,4 +44,26 @@ fn nodes_killed_together_are_marked_down_by_refused_connections() {
         nodes[..survivors].iter().for_each(|node| node.lists("down", &names[survivors..]));
         println!("{} of {count} were marked as down within {:?}", count - survivors, killed_at.elapsed());
     }
+}
+
+#[test]
+fn restarted_node_learns_of_a_dead_member_and_its_instances() {
+    let a = Process::start("a", &free_ports(1), &[]);
+    let join = ["--join", &a.url, "--drain-ms", "0"];
+    let mut b = Process::start("b", &free_ports(1), &join);
+    let mut c = Process::start("c", &free_ports(1), &join);
+    c.request(&["service", "add", "shop", "--id", "shop-1", "--port", "8080", "--label", "canary"]);
+    let services = |node: &Process| node.request(&["service", "list"])["services"].clone();
+    until("the instance to be replicated", || (services(&a) == services(&c)).then_some(()));
+    c.running.kill();
+    a.holds("c", "down");
+    terminate(&b.running.0);
+    b.running.0.wait().expect("wait for exit");
+    // After this long without a message, `a` assumes that it was partitioned.
+    std::thread::sleep(Duration::from_secs(5));
+
+    let b = Process::start("b", b.listen(), &join);
+    b.holds("c", "down");
+    until("both nodes to list the instance", || (services(&a) == services(&b)).then_some(()));
+    assert_eq!(services(&b)[0]["id"], "shop-1");
 }
