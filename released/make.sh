@@ -9,6 +9,10 @@ export XDG_CONFIG_HOME="$work/config"
 export RUMORMILL_URL=http://127.0.0.1:7790
 "$program" keygen >"$work/log"
 
+# Version 0.2.0 added the history, saved instances and scoped tokens.
+has_history() {
+    "$program" history --help >/dev/null 2>&1
+}
 run() {
     "$program" run --drain-ms 0 "$@" 2>>"$work/log" &
 }
@@ -16,9 +20,18 @@ set --
 [ ! -f "$folder/node.yaml" ] || set -- --config "$folder/node.yaml"
 run --name keeper --listen 127.0.0.1:7790 --data-dir "$work/data" "$@"
 keeper=$!
-run --name helper --listen 127.0.0.1:7791 --join http://127.0.0.1:7790
+run --name helper --listen 127.0.0.1:7791
 helper=$!
 trap 'kill $keeper $helper 2>>"$work/log" || true; rm -r "$work"' EXIT
+for port in 7790 7791; do
+    until curl --silent --fail --output "$work/answer" "http://127.0.0.1:$port/readyz"; do sleep 0.1; done
+done
+if has_history; then
+    # The nodes have not met yet, so these writes conflict.
+    "$program" set mode loser --url http://127.0.0.1:7791
+    "$program" set mode winner
+fi
+"$program" join "$RUMORMILL_URL" --url http://127.0.0.1:7791
 until [ "$("$program" members --json 2>>"$work/log" | grep -o '"status":"alive"' | wc -l)" = 2 ]; do sleep 0.1; done
 
 token=$("$program" token --role write)
@@ -49,6 +62,24 @@ if [ -f "$folder/node.yaml" ]; then
 lines'
     "$program" set app/limits '{"max": 10, "share": 0.25}' --value-json
 fi
+if has_history; then
+    cp "$XDG_CONFIG_HOME/rumormill/key" "$folder/test-cluster-key"
+    "$program" token --role write --name deploy-bot --prefix app/ --prefix web/ >"$folder/scoped-token"
+    scoped=$(cat "$folder/scoped-token")
+    "$program" set web/pool 10 --value-json
+    "$program" set web/pool 20 --value-json --token "$scoped"
+    "$program" del web/pool --token "$scoped"
+    "$program" set web/pool 30 --value-json
+    printf '\000\377old' | "$program" set web/logo - --bytes
+    printf '\000\377new' | "$program" set web/logo - --bytes
+    "$program" set password leaked
+    "$program" set password rotated
+    "$program" history password --purge --yes
+    "$program" service add db --port 5432 --persist
+    "$program" service add search --id search:1 --address 192.0.2.7 --port 9200 --tag version=1 --label canary \
+        --health degraded --reason reindexing --persist
+    until "$program" history mode | grep -q loser; do sleep 0.1; done
+fi
 until [ "$("$program" get visits)" = 42 ]; do sleep 0.1; done
 "$program" backup >"$folder/backup.jsonl"
 
@@ -65,9 +96,16 @@ if [ -f "$folder/node.yaml" ]; then
     wait $watcher
 fi
 sleep 4
+if has_history; then
+    "$program" history --prefix '' --json >"$folder/history.json"
+    "$program" service list --json >"$folder/services.json"
+fi
 kill $keeper
 wait $keeper
 trap 'rm -r "$work"' EXIT
+if has_history; then
+    cp "$work/data/history.log" "$work/data/instances.json" "$folder"
+fi
 gzip --best --no-name --stdout "$work/data/state.redb" >"$folder/state.redb.gz"
 "$program" sim run "$folder/scenario.yaml" --trace "$work/recording.jsonl"
 gzip --best --no-name --stdout "$work/recording.jsonl" >"$folder/recording.jsonl.gz"

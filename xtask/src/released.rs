@@ -25,7 +25,7 @@ struct Release {
     allowed_lints: &'static [&'static str],
 }
 
-const RELEASES: [Release; 2] = [
+const RELEASES: [Release; 3] = [
     // 0.1.1 added variants to enums of 0.1.0, as its changelog entry says.
     Release {
         version: "0.1.0",
@@ -33,6 +33,7 @@ const RELEASES: [Release; 2] = [
         allowed_lints: &["enum_variant_added"],
     },
     Release { version: "0.1.1", commit: "06ad16b38b589ff7d7c349a2ea588b3a1bfb8c92", allowed_lints: &[] },
+    Release { version: "0.2.0", commit: "125cc38712b27e97cd70f994da46bddb94657c37", allowed_lints: &[] },
 ];
 
 /// The workspace version of the working tree.

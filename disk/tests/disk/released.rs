@@ -86,3 +86,20 @@ fn data_directory_of_0_1_1_contains_every_key() {
     ];
     assert_contains("0.1.1", expected);
 }
+
+#[test]
+fn data_directory_of_0_2_0_contains_every_key() {
+    let expected = vec![
+        permanent("app/big", "12345678901234567890123"),
+        permanent("app/größe 1", "\"two\\nlines\""),
+        permanent("app/limits", r#"{"max":10,"share":0.25}"#),
+        permanent("mode", "\"winner\""),
+        permanent("password", "\"rotated\""),
+        permanent("web/logo", "[0,255,110,101,119]"),
+        permanent("web/pool", "30"),
+        permanent("rumormill:purged:9cfa9055952177da0b120be86072a8f0", "1798428720813089"),
+        expiring("lease", "1", 1_829_964_720_193_296),
+        expiring("rumormill:revoked:Bg7RRUToPEY", "true", 1_829_964_720_274_568),
+    ];
+    assert_contains("0.2.0", expected);
+}

@@ -42,6 +42,18 @@ const SINCE_0_1_1: [&str; 5] = [
     "service remove shop",
 ];
 
+/// Commands that were added in 0.2.0. They also run while the node is alone.
+const SINCE_0_2_0: [&str; 8] = [
+    "set app/pool 1",
+    "set app/pool 2",
+    "set app/logo abc --bytes",
+    "history app/pool",
+    "history --prefix app/",
+    "rollback app/pool --dry-run",
+    "rollback app/pool",
+    "del --prefix app/ --yes",
+];
+
 /// Fields whose values are deterministic.
 const SAME: [&str; 9] = ["deleted", "found", "key", "kept", "kind", "name", "status", "value", "written"];
 
@@ -65,7 +77,13 @@ pub(crate) fn answers(released: &Program, client: &Program, nodes: &Program) -> 
     let backup = client.home().join("asked.jsonl");
     std::fs::write(&backup, "{\"key\":\"color\",\"kind\":\"register\",\"value\":\"red\"}\n")?;
     let mut answers = vec![watch(client, &node)?];
-    let added = if released.is_first_release()? { &[][..] } else { &SINCE_0_1_1 };
+    let mut added = Vec::new();
+    if !released.is_first_release()? {
+        added.extend(SINCE_0_1_1);
+    }
+    if !released.is_before_0_2()? {
+        added.extend(SINCE_0_2_0);
+    }
     for &command in added.iter().chain(&COMMANDS) {
         let words = command.replace("OTHER", other.url()).replace("TOKEN", token.trim());
         let words = words.replace("BACKUP", &backup.display().to_string());

@@ -4,10 +4,10 @@ use crate::nodes::{Node, Program, until};
 use anyhow::{Context, ensure};
 use serde_json::Value;
 
-/// Number of instances of one service, which is more than a released node can list for one member.
+/// Number of instances of one service, which is more than version 0.1 can list for one member.
 const SHOPS: usize = 40;
 
-/// Checks that released nodes see each service, and that current nodes see every instance although they
+/// Checks that nodes of version 0.1 see each service, and that current nodes see every instance although they
 /// joined through released nodes.
 pub(crate) fn released_nodes_relay_instances(
     released: &Program,
@@ -55,6 +55,28 @@ pub(crate) fn released_nodes_relay_instances(
     converged(2)?;
     until("the restored instances", || Ok(services(current, &new)? == expected))?;
     Ok(format!("{} instances on current nodes, 3 services on released nodes", expected.len()))
+}
+
+/// Checks that both versions list all of each other's instances, and that saved instances survive an upgrade.
+pub(crate) fn versions_share_instances(released: &Program, current: &Program) -> anyhow::Result<String> {
+    let data = current.home().join("instances").display().to_string();
+    let new = Node::start(current, "svc-new", &[])?;
+    let arguments = ["--join", new.url(), "--data-dir", &data];
+    let mut old = Node::start(released, "svc-old", &arguments)?;
+    for number in 1..=SHOPS {
+        let add = format!("service add shop --id shop:{number:02} --port {number} --label a[0]=b");
+        new.ask(&add)?;
+        old.ask(&format!("{add} --persist"))?;
+    }
+    until("the current node to list all instances", || Ok(services(current, &new)?.len() == 2 * SHOPS))?;
+    let expected = services(current, &new)?;
+    until("the released node to list all instances", || Ok(services(current, &old)? == expected))?;
+
+    let listen = old.url().trim_start_matches("http://").to_owned();
+    old.stop()?;
+    let upgraded = Node::start_at(current, "svc-old", &listen, &arguments)?;
+    until("the restored instances", || Ok(services(current, &upgraded)? == expected))?;
+    Ok(format!("{} instances on both versions", expected.len()))
 }
 
 /// Runs a `service` command with the current binary, because version 0.1.0 does not have it.

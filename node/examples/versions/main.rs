@@ -37,9 +37,13 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
     })?;
     check("acknowledgements between versions", || acks::versions_acknowledge_each_other(released, current))?;
     check("service instances in a mixed cluster", || {
-        instances::released_nodes_relay_instances(released, current)
+        if released.is_before_0_2()? {
+            instances::released_nodes_relay_instances(released, current)
+        } else {
+            instances::versions_share_instances(released, current)
+        }
     })?;
-    check("new tokens on a released node", || tokens::released_node_rejects_claims(released, current))?;
+    check("new tokens on a released node", || tokens::released_node_enforces_claims(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {
         let what = format!("{count} released nodes without data directories, rolling update");

@@ -35,6 +35,11 @@ impl Program {
         Ok(self.ask("--version")?.split_whitespace().nth(1) == Some("0.1.0"))
     }
 
+    /// Returns `true` if this is a version 0.1, which has neither service instances nor named and scoped tokens.
+    pub(crate) fn is_before_0_2(&self) -> anyhow::Result<bool> {
+        Ok(self.ask("--version")?.contains(" 0.1."))
+    }
+
     pub(crate) fn home(&self) -> &Path {
         &self.home
     }

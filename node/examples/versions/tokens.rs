@@ -3,15 +3,21 @@
 use crate::nodes::{Node, Program};
 use anyhow::ensure;
 
-/// Checks that a released node rejects the tokens whose restrictions it cannot enforce.
-pub(crate) fn released_node_rejects_claims(released: &Program, current: &Program) -> anyhow::Result<String> {
+/// Checks that a released node rejects the tokens whose restrictions it cannot enforce, and accepts the others.
+pub(crate) fn released_node_enforces_claims(released: &Program, current: &Program) -> anyhow::Result<String> {
     let (old, new) = (Node::start(released, "token-a", &[])?, Node::start(current, "token-b", &[])?);
-    for (claims, is_understood) in [("--for 1h", true), ("--name bot", false), ("--prefix app/", false)] {
+    let has_claims = !released.is_before_0_2()?;
+    for (claims, is_understood) in
+        [("--for 1h", true), ("--name bot", has_claims), ("--prefix app/", has_claims)]
+    {
         let token = current.ask(&format!("token --role write {claims}"))?;
         let write = format!("set app/color blue --token {}", token.trim());
         new.ask(&write)?;
         let result = old.ask(&write);
         ensure!(result.is_ok() == is_understood, "token with the flags '{claims}': {result:?}");
     }
-    Ok("only the plain token is accepted".to_owned())
+    let scoped = current.ask("token --role write --prefix app/")?;
+    let outside = old.ask(&format!("set color blue --token {}", scoped.trim()));
+    ensure!(outside.is_err(), "a write outside the token's scope was accepted");
+    Ok(if has_claims { "all tokens are accepted" } else { "only the plain token is accepted" }.to_owned())
 }

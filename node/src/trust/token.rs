@@ -164,6 +164,21 @@ mod tests {
 
     const HOUR: Duration = Duration::from_secs(3_600);
 
+    /// The token has long expired, so it is verified at the time of its creation.
+    #[test]
+    fn released_token_keeps_its_role_name_and_scope() {
+        let keys: Keys =
+            include_str!("../../../released/0.2.0/test-cluster-key").parse().expect("a key file");
+        let token = include_str!("../../../released/0.2.0/scoped-token").trim();
+        let created = UNIX_EPOCH + Duration::from_secs(1_798_428_720);
+        let proofs = Arc::new(Proofs::new(&keys, "rumormill"));
+        let verify = |at| proofs.verify(token, &node("a"), at).map(|(claims, _)| claims);
+        let named = Claims::new(Role::Write).named("deploy-bot").expect("a valid name");
+        let expected = named.scoped(["app/", "web/"]).expect("a valid scope");
+        assert_eq!(verify(created), Ok(expected));
+        assert_eq!(verify(created + HOUR), Err(BadToken::Late));
+    }
+
     #[test]
     fn token_is_valid_for_its_role_period_and_cluster() {
         let (key, now) = (Key::random(), SystemTime::now());

@@ -1,8 +1,9 @@
 //! Files written by released versions must remain usable: data directories, backups, configuration, templates, the state
-//! file of `watch`, and scenarios.
+//! file of `watch`, the history, saved instances, and scenarios.
 
 use super::{folder, place};
 use crate::commands::{Process, Running, rumormill, succeeds, until, value};
+use crate::support::request;
 use flate2::read::GzDecoder;
 use rumormill_node::Node;
 use serde_json::{Value, json};
@@ -11,7 +12,10 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Each release, with the numbers of live and expired keys in its backup.
-const RELEASES: [(&str, u64, u64); 2] = [("0.1.0", 8, 1), ("0.1.1", 11, 0)];
+const RELEASES: [(&str, u64, u64); 3] = [("0.1.0", 8, 1), ("0.1.1", 11, 0), ("0.2.0", 15, 1)];
+
+/// The releases that have a configuration, a template and a state file of `watch`.
+const CONFIGURED: [&str; 2] = ["0.1.1", "0.2.0"];
 
 /// The data directories list a peer at this address. A node that advertises it does not dial it.
 const PEER: &str = "http://127.0.0.1:7791";
@@ -19,6 +23,24 @@ const PEER: &str = "http://127.0.0.1:7791";
 /// Returns the path of a file in `released/`.
 fn fixture(path: &str) -> String {
     folder().join(path).display().to_string()
+}
+
+fn json_fixture(path: &str) -> Value {
+    let text = fs::read_to_string(fixture(path)).expect("the file exists");
+    serde_json::from_str(&text).expect("the file is JSON")
+}
+
+/// Asserts that two lists are equally long, and that each item in `current` has every field of the released one.
+#[track_caller]
+fn assert_has_released_fields(current: &Value, released: &Value) {
+    let current = current.as_array().expect("a list");
+    let released = released.as_array().expect("a list");
+    assert_eq!(current.len(), released.len(), "{current:#?}");
+    for (current, released) in current.iter().zip(released) {
+        for (field, value) in released.as_object().expect("an object") {
+            assert_eq!(current.get(field), Some(value), "the field {field} of {released}");
+        }
+    }
 }
 
 /// Returns the lines of a release's backup.
@@ -39,13 +61,19 @@ fn data_directory(version: &str, test: &str) -> PathBuf {
     let packed = File::open(fixture(&format!("{version}/state.redb.gz"))).expect("the data file exists");
     let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
     std::io::copy(&mut GzDecoder::new(packed), &mut file).expect("failed to unpack the data file");
+    for name in ["history.log", "instances.json"] {
+        let released = folder().join(version).join(name);
+        if released.exists() {
+            fs::copy(released, path.join(name)).expect("failed to copy the file");
+        }
+    }
     path
 }
 
-/// Starts a node with the data directory and the configuration file of 0.1.1.
-fn configured_node(test: &str) -> Process {
-    let data = data_directory("0.1.1", test).display().to_string();
-    let config = fixture("0.1.1/node.yaml");
+/// Starts a node with the data directory and the configuration file of a release.
+fn configured_node(version: &str, test: &str) -> Process {
+    let data = data_directory(version, test).display().to_string();
+    let config = fixture(&format!("{version}/node.yaml"));
     Process::start("keeper", "127.0.0.1:0", &["--data-dir", &data, "--config", &config, "--advertise", PEER])
 }
 
@@ -64,6 +92,32 @@ async fn node_opens_released_data_directories() {
         assert_eq!(permanent(&read), permanent(&backup(version)), "{version}");
         assert_eq!(node.get("gone").await, Ok(None), "{version}: a deleted key stays deleted");
     }
+}
+
+#[tokio::test]
+async fn released_history_keeps_every_version() {
+    // Unlike the binary, the library accepts a retention period that the fixture never outlives.
+    let century = Duration::from_secs(100 * 365 * 24 * 3_600);
+    let released = json_fixture("0.2.0/history.json");
+    let data = data_directory("0.2.0", "history");
+    // The second start reads the file as the current version has left it.
+    for _ in 0..2 {
+        let builder = Node::builder().name("keeper").listen("127.0.0.1:0").advertise(PEER);
+        let node = builder.history_retention(century).data_dir(&data).start().await.expect("the node starts");
+        let response = request(&node, "GET", "/api/v1/history/changes?prefix=", &[], "").await;
+        assert_eq!(response.status, 200, "{}", response.body);
+        assert_has_released_fields(&response.json()["changes"], &released["changes"]);
+        node.shutdown().await;
+    }
+}
+
+#[test]
+fn released_instances_are_restored() {
+    let mut released = json_fixture("0.2.0/services.json")["services"].take();
+    released.as_array_mut().expect("a list").retain(|instance| instance["persist"] == true);
+    let data = data_directory("0.2.0", "instances");
+    let node = Process::start_with_data("keeper", "127.0.0.1:0", &data, &["--advertise", PEER]);
+    assert_has_released_fields(&node.request(&["service", "list"])["services"], &released);
 }
 
 #[test]
@@ -97,29 +151,38 @@ fn released_backups_are_restored() {
 
 #[test]
 fn released_configuration_and_template_render_the_same_output() {
-    let node = configured_node("render");
-    assert_eq!(node.request(&["members"])["members"][0]["tags"], json!({ "zone": "eu-1" }));
-    let rendered = until("the service's health check to pass", || {
-        let rendered = succeeds(&["render", &fixture("0.1.1/template.j2"), "-", "--url", &node.url]);
-        rendered.contains(":8080").then_some(rendered)
-    });
-    assert_eq!(rendered, fs::read_to_string(fixture("0.1.1/template.out")).expect("the output exists"));
+    for version in CONFIGURED {
+        let node = configured_node(version, "render");
+        assert_eq!(node.request(&["members"])["members"][0]["tags"], json!({ "zone": "eu-1" }));
+        let rendered = until("the service's health check to pass", || {
+            let rendered =
+                succeeds(&["render", &fixture(&format!("{version}/template.j2")), "-", "--url", &node.url]);
+            rendered.contains(":8080").then_some(rendered)
+        });
+        assert_eq!(
+            rendered,
+            fs::read_to_string(fixture(&format!("{version}/template.out"))).expect("the output exists")
+        );
+    }
 }
 
 #[test]
 fn watch_resumes_from_released_state_file() {
-    let node = configured_node("watched");
-    let directory = place("watch");
-    fs::copy(fixture("0.1.1/watch-state"), directory.join("state")).expect("failed to copy the state file");
-    // The command runs for one key at a time in key order, so it would run for the recorded keys before this one.
-    node.request(&["set", "app/new", "1"]);
-    let mut watch = rumormill(&["watch", "app/", "--url", &node.url, "--state", "state", "--exec"]);
-    watch.args(["sh", "-c", "echo \"$RUMORMILL_KEY\" >>runs"]).current_dir(&directory);
-    let _watch = Running(watch.spawn().expect("failed to start `watch`"));
-    let runs = until("the command to run for the new key", || {
-        fs::read_to_string(directory.join("runs")).ok().filter(|runs| runs.contains("app/new\n"))
-    });
-    assert_eq!(runs, "app/new\n");
+    for version in CONFIGURED {
+        let node = configured_node(version, "watched");
+        let directory = place(&format!("watch-{version}"));
+        fs::copy(fixture(&format!("{version}/watch-state")), directory.join("state"))
+            .expect("failed to copy the state file");
+        // The command runs for one key at a time in key order, so it would run for the recorded keys before this one.
+        node.request(&["set", "app/new", "1"]);
+        let mut watch = rumormill(&["watch", "app/", "--url", &node.url, "--state", "state", "--exec"]);
+        watch.args(["sh", "-c", "echo \"$RUMORMILL_KEY\" >>runs"]).current_dir(&directory);
+        let _watch = Running(watch.spawn().expect("failed to start `watch`"));
+        let runs = until("the command to run for the new key", || {
+            fs::read_to_string(directory.join("runs")).ok().filter(|runs| runs.contains("app/new\n"))
+        });
+        assert_eq!(runs, "app/new\n", "{version}");
+    }
 }
 
 #[test]
