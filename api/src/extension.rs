@@ -143,9 +143,17 @@ pub struct ProblemExtension {
     pub sync: Option<Box<crate::SyncView>>,
     /// Why a credential was rejected, if the problem type is `no-token`: `token-unknown`, `token-not-yet-valid`,
     /// `token-expired`, `token-revoked`, `code-invalid` or `code-unredeemed`. Absent if the request had no credential.
+    /// For `history-incomplete`, why a time was refused: `unrecorded`, `ambiguous-time`, `evicted` or `behind`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,
     /// The name of the cluster, if the status is 401. `rumormill token --cluster` needs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Box<str>>,
+    /// If a prefix rollback was refused, the latest earlier time that the node accepts, in microseconds since the
+    /// Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier_us: Option<u64>,
+    /// If a prefix rollback was refused, the earliest later time that the node accepts, in the same unit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub later_us: Option<u64>,
 }

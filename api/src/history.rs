@@ -56,6 +56,10 @@ pub struct VersionView {
     /// Time of the write on the writer's clock, in microseconds since the Unix epoch. For a delete without a
     /// timestamp, the time at which the responding node received it.
     pub at_us: u64,
+    /// Time at which the responding node applied the write, on its own clock and in the same unit. A prefix rollback
+    /// compares its target with this time. Null if the node has no record of it.
+    #[serde(default)]
+    pub local_us: Option<u64>,
     /// The node that made the write. Null for a delete that was inferred during anti-entropy repair.
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub node: Option<NodeId>,
@@ -101,6 +105,19 @@ pub struct PurgeView {
     pub has_value: bool,
 }
 
+/// Response to `DELETE history/changes`.
+#[non_exhaustive]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PrefixPurgeView {
+    /// The prefix of the purged keys.
+    pub prefix: String,
+    /// Number of versions that the responding node has removed.
+    pub purged: u64,
+    /// Number of keys under the prefix that have a current value, which a purge does not remove.
+    pub values: u64,
+}
+
 /// Request body of `POST rollback/keys/{key}`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +138,7 @@ pub struct KeyRollback {
 pub struct PrefixRollback {
     /// The prefix of the keys to restore. An empty prefix selects all keys.
     pub prefix: String,
-    /// The time, in microseconds since the Unix epoch.
+    /// The time on the responding node's clock, in microseconds since the Unix epoch.
     pub to_us: u64,
     /// Only report the changes.
     #[serde(default)]
@@ -129,6 +146,9 @@ pub struct PrefixRollback {
     /// The `plan` of an earlier dry run. The rollback fails if it would now make other changes.
     #[serde(default)]
     pub plan: Option<String>,
+    /// Restore what the responding node returned at that time, even if it was behind other nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// Response to a rollback.

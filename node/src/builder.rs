@@ -4,7 +4,8 @@
 #[cfg(feature = "consul")]
 use crate::consul::ConsulServer;
 use crate::handle::{Inner, NodeHandle};
-use crate::history::saver::{self, Saver};
+use crate::history::saver::Saver;
+use crate::history::{self, load::Loaded};
 use crate::http::frontend::{Frontend, bind};
 use crate::http::{self, Access, Authenticator, HostName, InvalidOrigin, KeySource, Origin, Page};
 use crate::net::address::{
@@ -24,7 +25,6 @@ use axum::Extension;
 use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::config::{AckLimit, CrashDetection};
-use rumormill_core::engine::SyncState;
 use rumormill_core::id::InvalidName;
 use rumormill_core::store::Limits;
 use rumormill_core::{
@@ -512,11 +512,13 @@ impl NodeBuilder {
             Some(folder) => open_disk(folder, cluster, writer, is_named).await?,
             None => (Store::new(writer.node, writer.generation), Vec::new(), None),
         };
-        let history_settings = saver::Settings {
-            bytes_max: self.history_bytes_max.unwrap_or_else(default_history_bytes_max),
-            retention: self.history_retention.unwrap_or(HISTORY_RETENTION),
+        let history_bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
+        let history_settings = history::state::Settings {
+            bytes_max: usize::try_from(history_bytes_max).unwrap_or(usize::MAX),
+            retention: crate::write::micros(self.history_retention.unwrap_or(HISTORY_RETENTION)),
         };
-        let (mut store, history) = saver::load(store, self.data_dir.clone(), history_settings).await;
+        let Loaded { mut store, history, saver } =
+            history::load::start(store, self.data_dir, history_settings, clock).await;
         let id = store.writer().node.clone();
         let config = EngineConfig {
             address: Some(address.clone()),
@@ -559,11 +561,13 @@ impl NodeBuilder {
         let (mut driver, caller, acceptor) = Driver::new(engine, clock, events, self.faults);
         (driver.proofs, driver.protection) = (proofs.clone(), protection);
         driver.capacity = capacity;
-        driver.history = history.clone();
+        driver.history = history;
         driver.after_outputs = |driver| {
             driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
-            if let (Some(history), SyncState::Synced) = (&driver.history, driver.engine.sync_status().state) {
-                history.on_synced();
+            if let Some(history) = &driver.history
+                && history.maintain(&mut driver.engine)
+            {
+                driver.perform();
             }
         };
         if protection == Protection::None {
@@ -574,16 +578,10 @@ impl NodeBuilder {
         let (ending, watch) = (driver.ending.subscribe(), driver.listener.disk.clone());
         let queries = driver.acks.queries();
         tokio::spawn(driver.run());
+        let history_rewrites = saver.as_ref().map(Saver::subscribe);
         if let Some((keeper, _)) = disk {
-            tokio::spawn(keeper.run(caller.clone()));
+            tokio::spawn(keeper.run(caller.clone(), saver));
         }
-        let history =
-            history.map(|history| {
-                let caller = caller.clone();
-                Saver::spawn(history, self.data_dir, history_settings.retention, async move {
-                    caller.ended().await
-                })
-            });
         let (serving, served) = tokio::sync::watch::channel(());
         if !names.is_empty() {
             tokio::spawn(discovery::follow(names, look_up, caller.clone()));
@@ -601,7 +599,7 @@ impl NodeBuilder {
             gate,
             served,
             disk: watch,
-            history,
+            history_rewrites,
             log,
             reserved: Default::default(),
             #[cfg(feature = "dns")]

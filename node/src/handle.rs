@@ -2,7 +2,7 @@
 //!
 //! The handle forwards each call to the driver task. The methods that write to the store are in `write`.
 
-use crate::history::saver::Saver;
+use crate::history::saver::Rewritten;
 use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
 use crate::net::discovery;
 use crate::observability::log::LogControl;
@@ -135,8 +135,8 @@ pub(crate) struct Inner {
     pub(crate) gate: watch::Receiver<bool>,
     pub(crate) served: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
-    /// `None` if the history is disabled.
-    pub(crate) history: Option<Saver>,
+    /// `None` if the node has no history file.
+    pub(crate) history_rewrites: Option<watch::Receiver<Rewritten>>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved: watch::Sender<Vec<String>>,
@@ -524,9 +524,6 @@ impl NodeHandle {
         self.0.caller.ended().await;
         // The sender never sends. It is dropped when the server exits.
         let _ = self.0.served.clone().changed().await;
-        if let Some(history) = &self.0.history {
-            history.closed().await;
-        }
         if let Some(disk) = &self.0.disk {
             disk.closed().await;
         }

@@ -488,7 +488,7 @@ pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {
     rumormill_core::Duration::from_micros(u64::try_from(span.as_micros()).unwrap_or(u64::MAX))
 }
 
-fn is_active_member(engine: &Engine<Store>) -> bool {
+pub(crate) fn is_active_member(engine: &Engine<Store>) -> bool {
     let own = engine.members().status(engine.id());
     !engine.is_stopped() && own.is_none_or(Status::is_active)
 }

@@ -176,6 +176,25 @@ impl Store {
         (!edit.rumors.is_empty(), self.finish(edit))
     }
 
+    /// Deletes the values of the register `key` that have lost a conflict and whose IDs are in `ids`. Reads return the
+    /// same value as before.
+    #[doc(hidden)]
+    pub fn delete_losers(&mut self, key: &Key, ids: &[u64], now: Instant) -> Merged {
+        let place = Place::new(key, Kind::Register, "");
+        let (_, winner) = self.register_writes(key);
+        let mut losers = self.dots(&place);
+        losers.retain(|dot| {
+            let id = self.context.hash_dot(*dot);
+            Some(id) != winner && ids.contains(&id)
+        });
+        let mut edit = self.begin(now);
+        if !losers.is_empty() {
+            let ends = self.forgotten_at(&Content::Deleted);
+            self.write(&mut edit, &place, Content::Deleted, ends, losers);
+        }
+        self.finish(edit)
+    }
+
     fn replace(
         &mut self,
         key: &Key,
@@ -280,6 +299,7 @@ impl Store {
         };
         let write = Write { dot, stamp, ends, content };
         let rumor = self.rumor(place, &write, &replaced);
+        self.report_receipt(dot, Some(place), stamp, ChangeSource::Local);
         self.recording.source = ChangeSource::Local;
         edit.merged.changes.extend(self.change(place, &replaced, Vec::from([write])));
         self.note_own(place, &rumor.writes[0]);

@@ -63,7 +63,7 @@ pub use facts::{ChangeCause, Fact, FactRecord};
 pub use limits::Limits;
 pub use read::{Entry, Reading};
 #[cfg_attr(not(semver_checks), doc(hidden))]
-pub use recorder::{ChangeSource, KeyRange, Recorder, RegisterChange, RegisterWrite, SentDelta};
+pub use recorder::{ChangeSource, KeyRange, Receipt, Recorder, RegisterChange, RegisterWrite, SentDelta};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use runs::SEQUENCE_MAX;
 pub use save::Saved;
@@ -193,6 +193,8 @@ struct VisibleValue {
     sum: i64,
     /// Hash of the writes that a read returns.
     hash: u64,
+    /// Whether the entry is a register whose winning write has a TTL.
+    has_ttl: bool,
 }
 
 impl VisibleValue {
@@ -280,6 +282,7 @@ impl Store {
         self.advance_time(now);
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
+        self.report_clock_step();
         self.follow_clock();
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
@@ -324,11 +327,13 @@ impl Store {
         removed.iter().for_each(|write| self.forget_write(place, write));
         let len = self.len;
         self.count(place, before, after);
-        if self.len < len && cause.0 == ChangeCause::Delete {
-            self.report_delete(place, &removed);
+        if before.has_ttl != after.has_ttl {
+            self.report_presence(place, after.has_ttl);
+        } else if kind != Kind::Register && self.len != len {
+            self.report_presence(place, self.len > len);
         }
         if let Some(recorded) = recorded {
-            self.report_change(place, recorded, &removed, [before.id(), after.id()]);
+            self.report_change(place, recorded, &removed, before, after);
         }
         let change = (before != after).then(|| Change { key: Key::stored(place.key()), kind })?;
         self.record_change(&change, cause);

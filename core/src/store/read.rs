@@ -85,17 +85,25 @@ fn latest<'a>(entry: &'a [Write], context: &Context) -> Option<(&'a Write, &'a V
 
 /// Returns the contribution of one entry to the visible value of its key.
 pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &Context) -> VisibleValue {
-    let one =
-        |hash: Option<u64>| VisibleValue { is_visible: hash.is_some(), hash: hash.unwrap_or(0), sum: 0 };
+    let one = |hash: Option<u64>| VisibleValue {
+        is_visible: hash.is_some(),
+        hash: hash.unwrap_or(0),
+        ..VisibleValue::default()
+    };
     match kind {
-        Kind::Register => one(latest(entry, context).map(|(write, _)| context.hash_dot(write.dot))),
+        Kind::Register => match latest(entry, context) {
+            Some((write, _)) => {
+                VisibleValue { has_ttl: write.ends != NEVER, ..one(Some(context.hash_dot(write.dot))) }
+            }
+            None => VisibleValue::default(),
+        },
         Kind::MultiValue => {
             one(values(entry).map(|(write, _)| context.hash_dot(write.dot)).reduce(|a, b| a ^ b))
         }
         Kind::Set => one(entry.iter().any(|write| write.content == Content::Element).then_some(0)),
         Kind::Counter => {
             let sum = counter::read(entry);
-            VisibleValue { is_visible: sum.is_some(), sum: sum.unwrap_or(0), hash: 0 }
+            VisibleValue { is_visible: sum.is_some(), sum: sum.unwrap_or(0), ..VisibleValue::default() }
         }
     }
 }

@@ -4,16 +4,19 @@
 //! recorder attach *notes* to the deltas that it sends. The format of the notes is up to the recorder. A store
 //! without a recorder behaves as if this module did not exist.
 
-use super::Store;
-use super::context::Context;
-use super::delta::{Delta, Question};
+use super::context::{Context, Seen};
+use super::delta::{Delta, Question, Rumor};
 use super::entry_key::Place;
 use super::read;
+use super::runs::Runs;
 use super::value::Value;
-use super::write::{Content, NEVER, Siblings, Write};
+use super::write::{Content, Dot, NEVER, Siblings, Write};
+use super::{Store, VisibleValue};
 use crate::hash::chain;
 use crate::id::Writer;
+use crate::state::hlc::Hlc;
 use crate::state::key::{Key, Kind};
+use crate::time::Instant;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -24,8 +27,18 @@ pub trait Recorder: Debug + Send + Sync + RefUnwindSafe {
     /// Called after writes have been added to or removed from a register.
     fn on_change(&self, change: &RegisterChange<'_>);
 
-    /// Called after a counter, a set, a multi-value register or a register with a TTL has been deleted.
+    /// Called after reads have started to return a counter, a set, a multi-value register or a register with a TTL.
+    fn on_unrecorded_create(&self, _key: &str, _kind: Kind, _now_us: u64) {}
+
+    /// Called after reads have stopped returning such a value, because it was deleted or replaced, or has expired.
     fn on_unrecorded_delete(&self, key: &str, kind: Kind, now_us: u64);
+
+    /// Called when the store makes or first sees a write of any kind. Of the superseded writes that a repair batch
+    /// skips, only the first of each writer is reported.
+    fn on_receipt(&self, _receipt: &Receipt<'_>) {}
+
+    /// Called when the system clock has been stepped. It shows `unix` at the monotonic time `now`.
+    fn on_clock_step(&self, _unix: Instant, _now: Instant) {}
 
     /// Returns the notes to send with a delta.
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8>;
@@ -69,6 +82,26 @@ impl<'a> RegisterWrite<'a> {
     }
 }
 
+/// A write that a store has seen for the first time.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy)]
+pub struct Receipt<'a> {
+    /// The writer ID.
+    pub writer: &'a Writer,
+    /// A hash of the writer ID, equal on all nodes.
+    pub writer_hash: u64,
+    /// The sequence number.
+    pub sequence: u32,
+    /// The key, unless repair has skipped the write.
+    pub key: Option<&'a str>,
+    /// The timestamp in microseconds since the Unix epoch, or 0 if the write has none or was skipped.
+    pub stamp_us: u64,
+    /// The origin. [`ChangeSource::CoalescedRumor`] means that a rumor has skipped the write.
+    pub source: ChangeSource,
+    /// The current time in microseconds since the Unix epoch.
+    pub now_us: u64,
+}
+
 /// The origin of a change.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -99,6 +132,10 @@ pub struct RegisterChange<'a> {
     pub after: Option<u64>,
     /// The current time in microseconds since the Unix epoch.
     pub now_us: u64,
+    /// Whether the value `before` has a TTL.
+    pub had_ttl: bool,
+    /// Whether the value `after` has a TTL.
+    pub has_ttl: bool,
     added: &'a [Write],
     removed: &'a [Write],
     context: &'a Context,
@@ -140,8 +177,12 @@ pub struct SentDelta<'a> {
     delta: &'a Delta,
     /// The range of a repair batch that conveys deletes without their tombstones.
     pub listing: Option<KeyRange<'a>>,
-    /// Returns `true` if the receiver of a `listing` is missing the given write to a register.
+    /// Returns `true` if the receiver of a repair batch is missing the given write to a register.
     pub is_missing: &'a dyn Fn(&Key, &Writer, u32) -> bool,
+    /// For a repair batch, the first write of each writer that the receiver is missing, as in [`Self::rumored`].
+    pub first_missing: Vec<(u64, u32)>,
+    /// Whether this is the first batch of a repair.
+    pub starts_repair: bool,
 }
 
 impl SentDelta<'_> {
@@ -159,6 +200,14 @@ impl SentDelta<'_> {
             let (_, identity) = *last.insert(known.unwrap_or_else(|| (writer, Context::identity(writer))));
             (place.key(), chain(identity, sequence.into()), content.is_delete())
         })
+    }
+
+    /// Returns the writes of any kind that the rumors contain or mark as seen, each as a
+    /// [writer hash](Receipt::writer_hash) and a sequence number.
+    pub fn rumored(&self) -> impl Iterator<Item = (u64, u32)> {
+        let hashes: Vec<u64> = self.delta.writers.iter().map(Context::identity).collect();
+        let dots = self.delta.rumors.iter().flat_map(Rumor::dots);
+        dots.map(move |dot| (hashes[dot.writer as usize], dot.sequence))
     }
 }
 
@@ -222,29 +271,94 @@ impl Store {
         place: &Place,
         (source, added): (ChangeSource, Siblings),
         removed: &[Write],
-        [before, after]: [Option<u64>; 2],
+        before: VisibleValue,
+        after: VisibleValue,
     ) {
         let Some(recorder) = &self.recording.recorder else { return };
-        let (key, now_us, context) = (place.key(), self.unix(self.now).as_micros(), &*self.context);
         recorder.on_change(&RegisterChange {
-            key,
+            key: place.key(),
             source,
-            before,
-            after,
-            now_us,
+            before: before.id(),
+            after: after.id(),
+            now_us: self.unix(self.now).as_micros(),
+            had_ttl: before.has_ttl,
+            has_ttl: after.has_ttl,
             added: &added,
             removed,
-            context,
+            context: &self.context,
         });
     }
 
-    /// Reports that the key of `place` has lost its value through the removal of the writes in `removed`.
-    pub(super) fn report_delete(&self, place: &Place, removed: &[Write]) {
-        let has_ttl = |write: &Write| !write.content.is_delete() && write.ends != NEVER;
-        if let Some(recorder) = &self.recording.recorder
-            && (place.kind() != Kind::Register || removed.iter().any(has_ttl))
-        {
-            recorder.on_unrecorded_delete(place.key(), place.kind(), self.unix(self.now).as_micros());
+    /// Reports that reads have started or stopped returning a value that has no history.
+    pub(super) fn report_presence(&self, place: &Place, is_present: bool) {
+        let Some(recorder) = &self.recording.recorder else { return };
+        let now_us = self.unix(self.now).as_micros();
+        if is_present {
+            recorder.on_unrecorded_create(place.key(), place.kind(), now_us);
+        } else {
+            recorder.on_unrecorded_delete(place.key(), place.kind(), now_us);
+        }
+    }
+
+    /// Reports a write that is about to be marked as seen.
+    pub(super) fn report_receipt(&self, dot: Dot, place: Option<&Place>, stamp: Hlc, source: ChangeSource) {
+        let Some(recorder) = &self.recording.recorder else { return };
+        if source != ChangeSource::Local && self.doubt.contains(dot) {
+            return;
+        }
+        let known = self.context.get(dot.writer);
+        recorder.on_receipt(&Receipt {
+            writer: &known.writer,
+            writer_hash: known.identity,
+            sequence: dot.sequence,
+            key: place.map(Place::key),
+            stamp_us: stamp.0,
+            source,
+            now_us: self.unix(self.now).as_micros(),
+        });
+    }
+
+    /// Reports the unseen writes of a rumor that is about to be applied.
+    pub(super) fn report_rumor(&mut self, rumor: &Rumor) {
+        if self.recording.recorder.is_none() {
+            return;
+        }
+        let place = &rumor.place;
+        self.recording.source = ChangeSource::Rumor;
+        for dot in &rumor.passed {
+            if !self.context.contains(*dot, place) {
+                self.recording.source = ChangeSource::CoalescedRumor;
+                self.report_receipt(*dot, Some(place), Hlc::default(), ChangeSource::CoalescedRumor);
+            }
+        }
+        for write in rumor.writes.iter().filter(|write| !self.context.contains(write.dot, place)) {
+            self.report_receipt(write.dot, Some(place), write.stamp, ChangeSource::Rumor);
+        }
+    }
+
+    /// Reports the first write of `writer` that a repair batch is about to mark as seen without having delivered it.
+    pub(super) fn report_skipped(
+        &self,
+        writer: u32,
+        seen: &Seen,
+        delivered: Option<&Runs>,
+        range: KeyRange<'_>,
+    ) {
+        if self.recording.recorder.is_none() {
+            return;
+        }
+        let mut skipped = seen.between(range.start, range.end).without(&self.seen_of(writer), range.start);
+        if let Some(delivered) = delivered {
+            skipped = skipped.without(delivered);
+        }
+        if let Some(sequence) = skipped.first() {
+            self.report_receipt(Dot { writer, sequence }, None, Hlc::default(), ChangeSource::Repair);
+        }
+    }
+
+    pub(super) fn report_clock_step(&self) {
+        if let Some(recorder) = &self.recording.recorder {
+            recorder.on_clock_step(self.unix(self.now), self.now);
         }
     }
 
@@ -258,7 +372,7 @@ impl Store {
     pub(super) fn notes_for(&self, delta: &Delta, question: Option<&Question>) -> Vec<u8> {
         let Some(recorder) = &self.recording.recorder else { return Vec::new() };
         let listed = delta.page.as_ref().filter(|page| page.others.is_some()).zip(question);
-        let theirs = listed.map(|(_, question)| self.theirs(question));
+        let theirs = question.map(|question| self.theirs(question));
         let is_missing = |key: &Key, writer: &Writer, sequence| {
             let seen =
                 self.context.find(writer).zip(theirs.as_ref()).and_then(|(id, theirs)| theirs.seen.get(&id));
@@ -268,6 +382,15 @@ impl Store {
         };
         let listing =
             listed.map(|(page, question)| KeyRange { start: &question.start, end: page.end.as_deref() });
-        recorder.notes(&SentDelta { delta, listing, is_missing: &is_missing })
+        let mut first_missing = Vec::new();
+        if let Some((question, theirs)) = question.zip(theirs.as_ref()) {
+            for (id, seen) in &theirs.seen {
+                if let Some(sequence) = self.seen_of(*id).without(seen, &question.start).first() {
+                    first_missing.push((self.context.get(*id).identity, sequence));
+                }
+            }
+        }
+        let starts_repair = question.is_some_and(|question| question.start.is_empty());
+        recorder.notes(&SentDelta { delta, listing, is_missing: &is_missing, first_missing, starts_repair })
     }
 }

@@ -316,6 +316,7 @@ impl Store {
                 merged.changes.extend(self.change(&place, &gone, Vec::new()));
             }
         }
+        let mut delivered = Vec::new();
         for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
             let standing = sorted(item.iter().map(PageWrite::dot).collect());
             let came: Vec<Sent> = item.into_iter().filter_map(PageWrite::into_missed).collect();
@@ -332,6 +333,10 @@ impl Store {
             self.claim(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
             let mut writes = Vec::with_capacity(missed.len());
             for sent in missed {
+                if self.recording.recorder.is_some() {
+                    self.report_receipt(sent.dot, Some(&place), sent.stamp, ChangeSource::Repair);
+                    delivered.push(sent.dot);
+                }
                 self.rumors.note_repaired(sent.dot, &self.limits, self.now);
                 merged.repaired.push(self.write_id(sent.dot));
                 writes.push(self.receive(&place, sent, merged));
@@ -339,11 +344,14 @@ impl Store {
             self.recording.source = ChangeSource::Repair;
             merged.changes.extend(self.change(&place, &gone, writes));
         }
+        let range = KeyRange { start, end: end.as_deref() };
         if is_listing {
-            self.report_listing(KeyRange { start, end: end.as_deref() });
+            self.report_listing(range);
         }
         drop(known);
+        let delivered: Map<u32, Runs> = by_writer(delivered).into_iter().collect();
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {
+            self.report_skipped(*id, seen, delivered.get(id), range);
             self.record(*id, |own| own.join(seen, start, end.as_deref()));
             self.context.note_purged(*id, *purged);
         }

@@ -8,7 +8,6 @@ use super::context::{SEEN_MAX, WRITERS_MAX};
 use super::delta::{Delta, Rumor, Table};
 use super::entry_key::Place;
 use super::limits::Limits;
-use super::recorder::ChangeSource;
 use super::write::{Content, Dot, NEVER, Sent, Write};
 use super::{Merged, Store};
 use crate::id::Writer;
@@ -282,10 +281,7 @@ impl Store {
         let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<Sent>>();
         self.claim(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
         let writes = missed.into_iter().map(|sent| self.receive(&place, sent, merged)).collect();
-        if self.recording.covers(&place) {
-            let skips = !rumor.passed.iter().all(|dot| is_seen(self, *dot));
-            self.recording.source = if skips { ChangeSource::CoalescedRumor } else { ChangeSource::Rumor };
-        }
+        self.report_rumor(&rumor);
         merged.changes.extend(self.change(&place, &rumor.gone(), writes));
         rumor.dots().for_each(|dot| self.see(dot));
         self.see_passed();

@@ -2,18 +2,25 @@
 
 use super::error::HistoryError;
 use super::plan::{Plan, Step};
-use super::purge::mark_key;
-use super::record::State;
-use super::timeline::Timeline;
-use super::version::{Content, Version};
+use super::prefix_plan::PrefixPlanner;
+use super::purge_plan::{PurgePlanner, Purged};
+use super::state::State;
+use super::timeline;
 use crate::handle::{NodeHandle, SLICE, Stopped};
+use crate::prefix::Prefix;
+use crate::runtime::disk::FlushError;
 use crate::write::{self, ChangeError, Checked, OWN_PREFIX};
-use rumormill_api::history::{ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackView};
+use rumormill_api::history::{
+    ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
+};
 use rumormill_core::Store;
 use rumormill_core::engine::SyncState;
-use rumormill_core::store::{Key, Value};
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use rumormill_core::store::Key;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Maximum time for which a purge waits for the history file. No rewrite starts while the store's commits fail.
+const REWRITE_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl NodeHandle {
     /// Returns up to `limit` versions of a register that this node has seen, newest first.
@@ -23,21 +30,15 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the key is invalid or the node has stopped.
     pub async fn history(&self, key: &str, limit: usize) -> Result<KeyHistory, HistoryError> {
-        let name = Key::new(key)?;
+        let key = Key::new(key)?;
         let read = self.read_history(move |state, store| {
-            (
-                Timeline::new(&state.table, store, &name, |_| true),
-                state.marks.until_us(name.as_str()).is_some(),
-            )
+            let mut history = KeyHistory::default();
+            history.enabled = true;
+            history.purged = state.marks.until_us(key.as_str()) > 0;
+            history.versions = timeline::key_versions(state, store, &key, limit);
+            history
         });
-        let mut history = KeyHistory::default();
-        if let Some((timeline, is_purged)) = read.await? {
-            let versions =
-                timeline.newest_first().filter(|version| version.content != Content::Ttl).take(limit);
-            history.versions = versions.map(|it| it.view(key, Some(it.id) == timeline.current)).collect();
-            (history.enabled, history.purged) = (true, is_purged);
-        }
-        Ok(history)
+        Ok(read.await?.unwrap_or_default())
     }
 
     /// Returns the latest versions of all registers under `prefix` that were written before `before_us`, newest
@@ -51,17 +52,12 @@ impl NodeHandle {
         before_us: Option<u64>,
         limit: usize,
     ) -> Result<ChangeList, Stopped> {
-        let (prefix, before_us) = (prefix.to_owned(), before_us.unwrap_or(u64::MAX));
+        let prefix = prefix.to_owned();
+        let before_us = before_us.unwrap_or(u64::MAX);
         let read = self.read_history(move |state, store| {
-            (state.table.since_us, changes(state, store, &prefix, before_us, limit.max(1)))
+            timeline::recent_changes(state, store, &prefix, before_us, limit.max(1))
         });
-        let mut list = ChangeList::default();
-        if let Some((since_us, (changes, next_before_us))) = read.await? {
-            (list.enabled, list.since_us, list.next_before_us) = (true, since_us, next_before_us);
-            list.changes =
-                changes.iter().map(|(key, it, is_current)| it.view(key.as_str(), *is_current)).collect();
-        }
-        Ok(list)
+        Ok(read.await?.unwrap_or_default())
     }
 
     /// Writes an earlier version of a register as a new write. Restoring a delete deletes the key.
@@ -69,15 +65,16 @@ impl NodeHandle {
     /// # Errors
     /// Fails if this node does not have the version, or if the write fails. See [`HistoryError`].
     pub async fn rollback(&self, key: &str, request: KeyRollback) -> Result<RollbackView, HistoryError> {
-        let (key, version) = (client_key(key)?, request.version);
+        let key = client_key(key)?;
+        let version = request.version;
         self.pass_gate().await?;
         let plan =
             self.read_history(move |state, store| Plan::for_key(state, store, &key, version.as_deref()));
         self.execute(plan.await?.ok_or(HistoryError::Disabled)??, request.dry_run).await
     }
 
-    /// Restores the registers under a prefix to their state at an earlier time. Deleted keys return, and keys that
-    /// were created since are deleted. The writes are not atomic.
+    /// Restores the registers under a prefix to the values that this node returned at an earlier time. Deleted keys
+    /// return, and keys that were created since are deleted. The writes are not atomic.
     ///
     /// # Errors
     /// Fails if this node cannot know the state at that time, or if a write fails. See [`HistoryError`].
@@ -86,17 +83,7 @@ impl NodeHandle {
         if self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
             return Err(HistoryError::NotSynced);
         }
-        let (mut plan, mut after) = (Plan::default(), None);
-        loop {
-            let (prefix, to_us) = (request.prefix.clone(), request.to_us);
-            let slice = self.read_history(move |state, store| {
-                plan.extend(state, store, (&prefix, after.as_ref()), to_us).map(|last| (plan, last))
-            });
-            (plan, after) = slice.await?.ok_or(HistoryError::Disabled)??;
-            if after.is_none() {
-                break;
-            }
-        }
+        let plan = self.plan_prefix(request.clone()).await?;
         if request.plan.is_some_and(|expected| expected != plan.hash()) {
             return Err(HistoryError::PlanChanged);
         }
@@ -104,36 +91,82 @@ impl NodeHandle {
     }
 
     /// Removes the earlier versions of a key from the memory and the history file of every node, including nodes
-    /// that return later. The current value stays in the store, and is not kept when it is replaced.
+    /// that return later. That includes values that lost a conflict. The current value stays in the store, and is not
+    /// kept when it is replaced. The purge is on this node's disk when the call returns.
     ///
     /// # Errors
-    /// Fails if the key is invalid, or the node has left or stopped.
+    /// Fails if the key is invalid, the disk write fails, or the node has left or stopped.
     pub async fn purge_history(&self, key: &str) -> Result<PurgeView, HistoryError> {
-        let (name, mark) = (client_key(key)?, Key::new(&mark_key(key))?);
-        self.pass_gate().await?;
-        let purged = self.call(move |driver| {
-            let (store, history) = (driver.engine.state(), driver.history.clone());
-            // The clock of a version's writer may be ahead of this node's.
-            let live = store.register_writes(&name).0.into_iter().map(|write| write.stamp_us);
-            let recorded = history.as_ref().and_then(|history| {
-                let state = history.lock();
-                let last =
-                    state.table.get(name.as_str()).and_then(|it| it.list().last()).map(|last| last.at_us);
-                last.max(state.marks.until_us(name.as_str()))
-            });
-            let until_us = live.chain(recorded).fold(store.unix(driver.now()).as_micros(), u64::max);
-            let has_value = store.get(&name).next().is_some();
-            let count = || history.as_ref().map_or(0, |history| history.lock().purged);
-            let (before, value) = (count(), Value::json(&until_us.into())?);
-            write::apply(driver, &mark, Checked::Set(value, None), None)?;
-            Ok::<_, ChangeError>((count() - before, has_value))
-        });
+        let purged = self.purge(PurgePlanner::for_key(&client_key(key)?)).await?;
         let mut view = PurgeView::default();
-        (view.key, (view.purged, view.has_value)) = (key.to_owned(), purged.await??);
-        if let Some(saver) = &self.0.history {
-            saver.flush().await;
-        }
+        view.key = key.to_owned();
+        view.purged = purged.versions;
+        view.has_value = purged.values > 0;
         Ok(view)
+    }
+
+    /// Like [`purge_history`](Self::purge_history), for all keys that start with `prefix`. A node of version 0.2.0
+    /// applies this purge only when it is upgraded.
+    ///
+    /// # Errors
+    /// Also fails if the prefix is empty, or if no key can start with it.
+    pub async fn purge_history_prefix(&self, prefix: &str) -> Result<PrefixPurgeView, HistoryError> {
+        check_purged_prefix(prefix)?;
+        let purged = self.purge(PurgePlanner::for_prefix(prefix)).await?;
+        let mut view = PrefixPurgeView::default();
+        view.prefix = prefix.to_owned();
+        view.purged = purged.versions;
+        view.values = purged.values;
+        Ok(view)
+    }
+
+    async fn purge(&self, mut planner: PurgePlanner) -> Result<Purged, HistoryError> {
+        self.pass_gate().await?;
+        let mut has_more = true;
+        while has_more {
+            (has_more, planner) =
+                self.call(move |driver| (planner.advance(driver.engine.state()), planner)).await?;
+        }
+        let purged = self.call(move |driver| {
+            if !write::is_active_member(&driver.engine) {
+                return Err(ChangeError::Left);
+            }
+            let now = driver.now();
+            Ok(planner.apply(&mut driver.engine, driver.history.as_deref(), now)?)
+        });
+        let purged = purged.await??;
+        self.save_purge(purged.removals).await?;
+        Ok(purged)
+    }
+
+    /// Waits until the store's changes are on disk, and the history file includes this number of removals.
+    async fn save_purge(&self, removals: u64) -> Result<(), HistoryError> {
+        match self.flush().await {
+            Ok(()) | Err(FlushError::NoDisk) => {}
+            Err(FlushError::Refused(reason)) => return Err(HistoryError::PurgeNotSaved { reason }),
+            Err(FlushError::Stopped(stopped)) => return Err(stopped.into()),
+        }
+        let Some(mut rewrites) = self.0.history_rewrites.clone() else { return Ok(()) };
+        let rewritten = rewrites.wait_for(|rewritten| rewritten.removals >= removals);
+        let failure = match timeout(REWRITE_TIMEOUT, rewritten).await {
+            Ok(rewritten) => rewritten.map_err(|_| Stopped)?.failure.clone(),
+            Err(_) => Some("rewriting the history file timed out".to_owned()),
+        };
+        match failure {
+            Some(reason) => Err(HistoryError::PurgeNotSaved { reason }),
+            None => Ok(()),
+        }
+    }
+
+    async fn plan_prefix(&self, request: PrefixRollback) -> Result<Plan, HistoryError> {
+        let planner = self.read_history(move |state, _| PrefixPlanner::new(&request, state));
+        let mut planner = planner.await?.ok_or(HistoryError::Disabled)?;
+        let mut has_more = true;
+        while has_more {
+            let slice = self.read_history(move |state, store| (planner.advance(state, store), planner));
+            (has_more, planner) = slice.await?.ok_or(HistoryError::Disabled)?;
+        }
+        self.read_history(move |state, _| planner.finish(state)).await?.ok_or(HistoryError::Disabled)?
     }
 
     /// Runs `read` on the driver's task. Returns `None` if the history is disabled.
@@ -142,7 +175,7 @@ impl NodeHandle {
         read: impl FnOnce(&State, &Store) -> T + Send + 'static,
     ) -> Result<Option<T>, Stopped> {
         self.call(|driver| {
-            driver.history.as_ref().map(|history| read(&history.lock(), driver.engine.state()))
+            driver.history.as_ref().map(|history| read(&history.current(), driver.engine.state()))
         })
         .await
     }
@@ -154,7 +187,8 @@ impl NodeHandle {
         let node = self.clone();
         // A separate task finishes the rollback even if the caller is cancelled.
         let task = tokio::spawn(async move {
-            let (mut written, total) = (0, plan.steps.len());
+            let total = plan.steps.len();
+            let mut written = 0;
             for steps in plan.steps.chunks(SLICE) {
                 let (count, outcome) = node.write_steps(steps.to_vec()).await;
                 written += count;
@@ -187,35 +221,16 @@ fn client_key(key: &str) -> Result<Key, ChangeError> {
     if key.starts_with(OWN_PREFIX) { Err(ChangeError::Own) } else { Ok(Key::new(key)?) }
 }
 
-/// Returns the latest versions before `before_us`, each with its key and whether it is current, and the time at
-/// which the next page starts.
-fn changes(
-    state: &State,
-    store: &Store,
-    prefix: &str,
-    before_us: u64,
-    limit: usize,
-) -> (Vec<(Key, Version, bool)>, Option<u64>) {
-    let lists = state.table.iter().filter(|(key, _)| key.as_str().starts_with(prefix));
-    let is_listed = |version: &Version| version.at_us < before_us && version.content != Content::Ttl;
-    let mut times: Vec<(Reverse<u64>, &Key)> = lists
-        .flat_map(|(key, versions)| {
-            let versions = versions.list().iter().rev().filter(|version| is_listed(version));
-            versions.take(limit.saturating_add(1)).map(move |version| (Reverse(version.at_us), key))
-        })
-        .collect();
-    let has_more = times.len() > limit;
-    let from_us = if has_more { times.select_nth_unstable_by_key(limit - 1, |(at, _)| *at).1.0.0 } else { 0 };
-    let is_wanted = |version: &Version| is_listed(version) && version.at_us >= from_us;
-    let keys: BTreeSet<&Key> = times.iter().filter(|(at, _)| at.0 >= from_us).map(|(_, key)| *key).collect();
-    let mut changes = Vec::new();
-    for key in keys {
-        let Timeline { versions, current } = Timeline::new(&state.table, store, key, is_wanted);
-        for version in versions.into_iter().filter(is_wanted) {
-            let is_current = Some(version.id) == current;
-            changes.push((key.clone(), version, is_current));
-        }
+fn check_purged_prefix(prefix: &str) -> Result<(), HistoryError> {
+    if prefix.starts_with(OWN_PREFIX) {
+        return Err(ChangeError::Own.into());
     }
-    changes.sort_by_key(|(_, version, _)| Reverse(version.at_us));
-    (changes, has_more.then_some(from_us))
+    let reason = match Prefix::new(prefix) {
+        Err(error) => error.to_string(),
+        Ok(_) if prefix.is_empty() => {
+            "the prefix must not be empty, because that would purge every key".to_owned()
+        }
+        Ok(_) => return Ok(()),
+    };
+    Err(HistoryError::InvalidPrefix { reason })
 }

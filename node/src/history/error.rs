@@ -2,7 +2,10 @@
 
 use crate::handle::Stopped;
 use crate::write::ChangeError;
+use rumormill_core::NodeId;
 use rumormill_core::store::{InvalidKey, Kind};
+use std::fmt;
+use time::OffsetDateTime;
 
 /// The reason that a history or rollback call failed. Unless stated otherwise, nothing was written.
 #[non_exhaustive]
@@ -51,23 +54,70 @@ pub enum HistoryError {
     },
     /// The history does not reach back to the requested time.
     #[error(
-        "this node's history is incomplete before {since_us} (Unix time in microseconds), usually because of the \
-         node's first start, a crash or eviction; choose a later time, or roll back single keys"
+        "this node's history does not reach back to that time, usually because of the node's first start, an \
+         upgrade, a power failure or `history_retention_ms`; {usable}"
     )]
     #[non_exhaustive]
     TooOld {
-        /// The earliest possible time, in microseconds since the Unix epoch.
+        /// The earliest usable time, in microseconds since the Unix epoch.
         since_us: u64,
+        /// The nearest times that the node accepts.
+        usable: UsableTimes,
     },
-    /// The version that a key had at the requested time may be missing.
+    /// The node was not running or not synced at the requested time, or its clock skipped that time.
     #[error(
-        "this node's history of '{key}' has a gap at that time, because the node missed writes or evicted versions \
-         (see `history_bytes_max`); choose another time or a narrower prefix, or try the node that made the writes"
+        "this node has no record of that time, because it was down or starting, or its clock jumped; {usable}"
     )]
     #[non_exhaustive]
+    Unrecorded {
+        /// The nearest times that the node accepts.
+        usable: UsableTimes,
+    },
+    /// The node's clock was set back, and has shown the requested time more than once.
+    #[error("this node's clock was set back, so it has shown that time more than once; {usable}")]
+    #[non_exhaustive]
+    AmbiguousTime {
+        /// The nearest times that the node accepts.
+        usable: UsableTimes,
+    },
+    /// The version that a key had at the requested time has been evicted.
+    #[error("this node has evicted the history of '{key}' for that time (see `history_bytes_max`); {usable}")]
+    #[non_exhaustive]
     Gap {
-        /// The first such key.
+        /// Such a key, or the common prefix of several.
         key: String,
+        /// The nearest times that the node accepts.
+        usable: UsableTimes,
+    },
+    /// At the requested time, the node was or may have been missing a write that was more than 5 s old.
+    /// [`PrefixRollback::force`](super::PrefixRollback::force) overrides this.
+    #[error(
+        "this node was behind at that time: it had not received a write from node '{writer}' that was more than 5 s \
+         old or of unknown age (or the nodes' clocks differ by that much); {usable}; or pass --force to restore what \
+         this node returned at that time"
+    )]
+    #[non_exhaustive]
+    Behind {
+        /// The node that made the write.
+        writer: NodeId,
+        /// The nearest times that the node accepts.
+        usable: UsableTimes,
+    },
+    /// No key can start with the prefix, or the prefix of a purge is empty.
+    #[error("{reason}")]
+    #[non_exhaustive]
+    InvalidPrefix {
+        /// The description of the problem.
+        reason: String,
+    },
+    /// The purge is in effect and is being replicated, but it is not on this node's disk.
+    #[error(
+        "the purge was applied and will be replicated, but is not on this node's disk yet ({reason}); repeat it"
+    )]
+    #[non_exhaustive]
+    PurgeNotSaved {
+        /// The error of the disk.
+        reason: String,
     },
     /// The node is known to be missing data.
     #[error("this node is missing data, so it cannot know which keys existed; use another node")]
@@ -89,6 +139,53 @@ pub enum HistoryError {
     /// The key is invalid, a write was rejected, or the node is not running.
     #[error(transparent)]
     Change(#[from] ChangeError),
+}
+
+impl HistoryError {
+    /// Returns the nearest times that the node accepts, if it has refused the time of a prefix rollback.
+    pub fn usable_times(&self) -> Option<UsableTimes> {
+        match self {
+            Self::TooOld { usable, .. }
+            | Self::Unrecorded { usable }
+            | Self::AmbiguousTime { usable }
+            | Self::Gap { usable, .. }
+            | Self::Behind { usable, .. } => Some(*usable),
+            _ => None,
+        }
+    }
+}
+
+/// The times nearest to a refused one at which the same rollback is accepted, in microseconds since the Unix epoch.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct UsableTimes {
+    /// The latest such time before the refused one.
+    pub earlier_us: Option<u64>,
+    /// The earliest such time after the refused one.
+    pub later_us: Option<u64>,
+}
+
+impl fmt::Display for UsableTimes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.earlier_us.map(format_time), self.later_us.map(format_time)) {
+            (Some(earlier), Some(later)) => {
+                write!(f, "try another node, or the nearest usable time: --to {earlier} or --to {later}")
+            }
+            (Some(time), None) | (None, Some(time)) => {
+                write!(f, "try another node, or the nearest usable time: --to {time}")
+            }
+            (None, None) => f.write_str("try another node"),
+        }
+    }
+}
+
+/// Formats a Unix time in RFC 3339 with a fixed width, so that timestamps sort as text.
+#[doc(hidden)]
+pub fn format_time(at_us: u64) -> String {
+    let Ok(at) = OffsetDateTime::from_unix_timestamp_nanos(i128::from(at_us) * 1_000) else {
+        return at_us.to_string();
+    };
+    format!("{}T{:02}:{:02}:{:02}.{:06}Z", at.date(), at.hour(), at.minute(), at.second(), at.microsecond())
 }
 
 fn describe_missing(key: &str, version: Option<&str>) -> String {

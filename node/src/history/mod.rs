@@ -23,25 +23,42 @@
 //! ```
 
 mod version;
-mod unrecorded;
-mod lists;
-mod table;
+mod list;
+mod summary;
+mod presence;
+mod ages;
+mod lag;
+mod coverage;
+mod record;
+mod frame;
 mod snapshot;
-mod overwrites;
-mod notes;
+mod table;
+mod eviction;
 mod purge;
+mod notes;
+pub(crate) mod journal;
+pub(crate) mod state;
+mod changes;
+mod receipts;
+mod annotate;
+pub(crate) mod recorder;
 mod file;
-pub(crate) mod record;
+pub(crate) mod load;
 pub(crate) mod saver;
 mod timeline;
 mod error;
 mod plan;
+mod obstacles;
+mod prefix_plan;
+mod purge_plan;
 mod calls;
 #[cfg(test)]
 mod tests;
 
-pub use error::HistoryError;
+#[doc(hidden)]
+pub use error::format_time;
+pub use error::{HistoryError, UsableTimes};
 pub use rumormill_api::history::{
-    ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackChange, RollbackView, SkippedKey,
-    VersionState, VersionView,
+    ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackChange,
+    RollbackView, SkippedKey, VersionState, VersionView,
 };

@@ -1,49 +1,112 @@
 //! Purge marks: the reserved keys through which a purge reaches all nodes.
 //!
-//! A mark contains a time. No node keeps a replaced version of the marked key that was written up to that time,
-//! even if the version is replaced or received after the purge. Marks never expire, because a node can return
-//! after any length of time. They identify the key by its hash, which keeps them within the key length limit.
+//! A mark names a key or a prefix, and contains a time that grows with each purge. Every write carries the latest
+//! mark that its node knew. A later mark covers the write, whatever the two clocks show and in whichever order the
+//! two arrive. No node keeps a covered version once it has been replaced or has lost a conflict.
+//!
+//! Marks never expire, because a node can return after any length of time. They identify a key by its hash, which
+//! keeps them within the key length limit.
 
+use super::table::KeyHash;
 use rumormill_core::Store;
-use rumormill_core::store::{RegisterWrite, Value};
-use std::collections::HashMap;
-use xxhash_rust::xxh3::xxh3_128;
+use rumormill_core::store::{Key, RegisterWrite, Value};
+use serde::Deserialize;
+use serde_json::json;
+use std::collections::{BTreeSet, HashMap};
 
-/// Prefix of the keys of purge marks.
-const PREFIX: &str = "rumormill:purged:";
+/// Prefix of the marks of keys. Their value is the time.
+const KEY_MARKS: &str = "rumormill:purged:";
 
-/// Returns the key of the mark for `key`.
-pub(super) fn mark_key(key: &str) -> String {
-    format!("{PREFIX}{:032x}", xxh3_128(key.as_bytes()))
+/// Prefix of the marks of prefixes. Their value is a [`PrefixMark`].
+const PREFIX_MARKS: &str = "rumormill:purged-prefix:";
+
+#[derive(Deserialize)]
+struct PrefixMark {
+    prefix: String,
+    until_us: u64,
 }
 
-/// The time of each key's latest purge, in microseconds since the Unix epoch, by the hash of the key.
+/// The keys that a mark covers.
+#[derive(Debug, Clone)]
+pub(super) enum Subject {
+    Key(KeyHash),
+    Prefix(String),
+}
+
+impl Subject {
+    /// Returns the key and the value of the mark that purges this subject up to `until_us`.
+    pub(super) fn mark(&self, until_us: u64) -> (Key, Value) {
+        let (key, value) = match self {
+            Self::Key(hash) => (format!("{KEY_MARKS}{:032x}", hash.0), json!(until_us)),
+            Self::Prefix(prefix) => {
+                let key = format!("{PREFIX_MARKS}{:032x}", KeyHash::of(prefix).0);
+                (key, json!({ "prefix": prefix, "until_us": until_us }))
+            }
+        };
+        let key = Key::new(&key).expect("a hash has a fixed length");
+        (key, Value::json(&value).expect("a prefix is no longer than a key"))
+    }
+}
+
+/// The time of the latest mark of each key and prefix, in microseconds since the Unix epoch.
 #[derive(Debug, Default)]
-pub(super) struct Marks(HashMap<u128, u64>);
+pub(super) struct Marks {
+    keys: HashMap<KeyHash, u64>,
+    prefixes: HashMap<String, u64>,
+    /// The lengths of the keys of `prefixes`.
+    prefix_lengths: BTreeSet<usize>,
+    /// The time of the latest of all marks.
+    pub(super) latest_us: u64,
+}
 
 impl Marks {
     /// Reads the marks in a store.
     pub(super) fn of(store: &Store) -> Self {
         let mut marks = Self::default();
-        for (key, write) in store.register_writes_from(PREFIX).take_while(|(key, _)| key.starts_with(PREFIX))
-        {
-            marks.add(key, &write);
+        for start in [KEY_MARKS, PREFIX_MARKS] {
+            for (key, write) in
+                store.register_writes_from(start).take_while(|(key, _)| key.starts_with(start))
+            {
+                marks.add(key, &write);
+            }
         }
         marks
     }
 
-    /// Adds a write to `key` if it is a mark. Returns `true` if it is.
-    pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> bool {
-        let hash = key.strip_prefix(PREFIX).and_then(|hash| u128::from_str_radix(hash, 16).ok());
-        let (Some(hash), Some(Value::Json(text))) = (hash, write.value) else { return false };
-        let Ok(until_us) = text.parse::<u64>() else { return false };
-        let known = self.0.entry(hash).or_default();
-        *known = until_us.max(*known);
-        true
+    /// Adds a write to `key` if it is a mark, and returns its subject.
+    pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> Option<Subject> {
+        let Some(Value::Json(text)) = write.value else { return None };
+        if let Some(hash) = key.strip_prefix(KEY_MARKS) {
+            let hash = KeyHash(u128::from_str_radix(hash, 16).ok()?);
+            let until_us: u64 = text.parse().ok()?;
+            let known_us = self.keys.entry(hash).or_default();
+            *known_us = until_us.max(*known_us);
+            self.latest_us = self.latest_us.max(until_us);
+            return Some(Subject::Key(hash));
+        }
+        if !key.starts_with(PREFIX_MARKS) {
+            return None;
+        }
+        let PrefixMark { prefix, until_us } = serde_json::from_str(text).ok()?;
+        let known_us = self.prefixes.entry(prefix.clone()).or_default();
+        *known_us = until_us.max(*known_us);
+        self.prefix_lengths.insert(prefix.len());
+        self.latest_us = self.latest_us.max(until_us);
+        Some(Subject::Prefix(prefix))
     }
 
-    /// Returns the time up to which the history of `key` is purged.
-    pub(super) fn until_us(&self, key: &str) -> Option<u64> {
-        if self.0.is_empty() { None } else { self.0.get(&xxh3_128(key.as_bytes())).copied() }
+    /// Returns the time of the latest mark that applies to `key`, or 0 if there is none.
+    pub(super) fn until_us(&self, key: &str) -> u64 {
+        if self.latest_us == 0 {
+            return 0;
+        }
+        let prefixes = self.prefix_lengths.iter().filter_map(|len| self.prefixes.get(key.get(..*len)?));
+        prefixes.chain(self.keys.get(&KeyHash::of(key))).copied().max().unwrap_or(0)
     }
+}
+
+/// Returns the mark that the writer is assumed to have known, for a write that carries none. `until_us` is the
+/// latest mark of the key, and `at_us` the write's timestamp.
+pub(super) fn assumed_mark_us(at_us: u64, until_us: u64) -> u64 {
+    if at_us > until_us { until_us } else { 0 }
 }

@@ -1,217 +1,181 @@
-//! Loads the history when a node starts, and runs the task that expires and saves it.
+//! Writes a history to its file. All functions block on file I/O.
 //!
-//! The task is independent of the store's commits, so a durable write never waits for the history. After a crash,
-//! the two files can therefore differ. The history then keeps its versions, but no longer counts as complete.
+//! The store's commit task appends a [`Batch`] before each commit. Some batches also start a [`Rewrite`], which runs
+//! on another thread after that commit, so that later commits do not wait for it.
 
-use super::file::{self, Checkpoint, HistoryFile};
-use super::record::History;
-use super::table::Table;
-use super::version::{Author, Content};
-use crate::runtime::clock;
-use rumormill_core::Store;
+use super::file::{self, HistoryFile};
+use super::frame::Checkpoint;
+use super::journal::{Batch, Records};
+use super::recorder::History;
 use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::watch;
 use tracing::{info, warn};
 
-/// Interval between saves. The store commits at the same interval.
-const SAVE_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Minimum time between rewrites of a full file. It limits the disk traffic and the CPU time of a node under
-/// constant load.
-const REWRITE_INTERVAL: Duration = Duration::from_secs(30);
-
-/// Number of times per retention period that expired versions are removed.
-const EXPIRIES: u32 = 200;
-
-/// The limits of a history.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Settings {
-    /// Limit on the memory and on the file, in bytes. 0 disables the history.
-    pub(crate) bytes_max: u64,
-    pub(crate) retention: Duration,
+/// The result of the last rewrite.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Rewritten {
+    /// Number of purges and expiries that the rewrite included.
+    pub(super) removals: u64,
+    /// The reason that the removed values may still be on disk.
+    pub(super) failure: Option<String>,
 }
 
-/// Runs [`open`] without blocking the runtime.
-pub(crate) async fn load(
-    mut store: Store,
-    directory: Option<PathBuf>,
-    settings: Settings,
-) -> (Store, Option<Arc<History>>) {
-    let has_file = directory.is_some();
-    let load = move || {
-        let history = open(&mut store, directory.as_deref(), settings);
-        (store, history)
-    };
-    if has_file { spawn_blocking(load).await.expect("loading the history does not panic") } else { load() }
+/// A handle to the history file of a running node. Cloning is cheap.
+#[derive(Debug, Clone)]
+pub(crate) struct Saver {
+    history: Arc<History>,
+    directory: Arc<PathBuf>,
+    bytes_max: usize,
+    files: Arc<Mutex<Files>>,
+    rewritten: watch::Sender<Rewritten>,
 }
 
-/// Attaches a history to `store`, continuing the one in `directory`. If the history is disabled, removes its file
-/// instead. Blocks on file I/O.
-pub(super) fn open(store: &mut Store, directory: Option<&Path>, settings: Settings) -> Option<Arc<History>> {
-    if settings.bytes_max == 0 {
-        if let Some(Err(error)) = directory.map(file::remove) {
-            warn!(%error, "failed to remove the history file; delete history.log in the data directory");
-        }
-        return None;
-    }
-    let mut table = Table::new(usize::try_from(settings.bytes_max).unwrap_or(usize::MAX), 0);
-    let saved = directory.and_then(|directory| {
-        let read = file::read(directory, |key, mut version| {
-            if let Content::UnrecordedDelete(kind) = version.content {
-                return table.add_unrecorded(key.as_str(), kind, version.at_us);
-            }
-            version.author = table.intern(Author::clone(&version.author));
-            table.update(key.as_str(), |versions| versions.put(key.as_str(), version, None));
-        });
-        let directory = directory.display();
-        read.inspect_err(
-            |error| warn!(%directory, %error, "failed to read part of the history; continuing without it"),
-        )
-        .unwrap_or_default()
-    });
-    let history = Arc::new(History::new(table, saved, store, clock::unix().as_micros()));
-    expire(&history, settings.retention);
-    history.lock().table.enforce_limit();
-    store.set_recorder(history.clone());
-    Some(history)
-}
-
-fn expire(history: &History, retention: Duration) {
-    let cutoff_us =
-        clock::unix().as_micros().saturating_sub(retention.as_micros().try_into().unwrap_or(u64::MAX));
-    let mut state = history.lock();
-    if state.table.expire(cutoff_us) {
-        (state.unsaved, state.has_stale_file) = (None, true);
-    }
-}
-
-/// Writes a history to its file.
-#[derive(Debug)]
-pub(super) struct Writer {
-    file: HistoryFile,
-    saved: Option<Checkpoint>,
-    /// The time of the last rewrite that was not forced.
-    rewritten: Option<Instant>,
+#[derive(Debug, Default)]
+struct Files {
+    /// The file, if it contains all batches so far.
+    current: Option<HistoryFile>,
+    /// The frames since the snapshot that is being written, unless some were dropped.
+    carried: Option<Vec<u8>>,
     is_failing: bool,
 }
 
-impl Writer {
-    pub(super) fn new(directory: PathBuf) -> Self {
-        Self { file: HistoryFile::new(directory), saved: None, rewritten: None, is_failing: false }
+/// The job of replacing the file with a snapshot.
+#[derive(Debug)]
+#[must_use = "no further rewrite starts until this one has run"]
+pub(crate) struct Rewrite {
+    saver: Saver,
+    checkpoint: Checkpoint,
+    removals: u64,
+}
+
+impl Saver {
+    /// Writes the history that has just been loaded to its file.
+    pub(crate) fn new(history: Arc<History>, directory: PathBuf) -> Self {
+        let bytes_max = history.lock().settings.bytes_max;
+        let directory = Arc::new(directory);
+        let saver =
+            Self { history, directory, bytes_max, files: Arc::default(), rewritten: Default::default() };
+        saver.save();
+        saver
     }
 
-    fn has_work(&self, history: &History) -> bool {
-        let state = history.lock();
-        self.saved != Some(state.checkpoint()) || state.unsaved.as_ref().is_none_or(|frame| !frame.is_empty())
+    /// Returns a receiver that closes when the last handle is dropped.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Rewritten> {
+        self.rewritten.subscribe()
     }
 
-    /// Appends the unsaved changes, or rewrites the file. Unless `is_forced` is set, a rewrite may be postponed.
-    pub(super) fn save(&mut self, history: &History, is_forced: bool) -> io::Result<()> {
-        let mut state = history.lock();
-        let (checkpoint, bytes_max) = (state.checkpoint(), state.table.bytes_max);
-        if let Some(frame) = state.unsaved.take().filter(|frame| self.file.has_room(frame, bytes_max)) {
-            state.unsaved = Some(Default::default());
-            drop(state);
-            self.saved = Some(checkpoint);
-            return self.file.append(frame, checkpoint);
+    /// Appends a batch. If it starts a rewrite, the caller must run that.
+    pub(crate) fn append(&self, batch: Batch) -> Option<Rewrite> {
+        let mut files = self.files();
+        match batch.records {
+            Records::Unchanged => {}
+            Records::Frame(frame) => self.append_frames(&mut files, frame.finish(batch.checkpoint).ok()),
+            Records::Dropped => self.append_frames(&mut files, None),
         }
-        if !is_forced && (self.is_failing || !state.has_stale_file) {
-            if self.rewritten.is_some_and(|at| at.elapsed() < REWRITE_INTERVAL) {
-                return Ok(());
+        let Some(removals) = batch.snapshot_removals else {
+            self.report_capacity(&files);
+            return None;
+        };
+        files.carried = Some(Vec::new());
+        Some(Rewrite { saver: self.clone(), checkpoint: batch.checkpoint, removals })
+    }
+
+    /// Saves all records and waits until they are on disk. Neither the driver nor a rewrite may be running.
+    pub(crate) fn save(&self) {
+        if let Some(rewrite) = self.append(self.history.cut(true)) {
+            rewrite.run();
+        }
+        let mut files = self.files();
+        if let Some(Err(error)) = files.current.as_ref().map(HistoryFile::sync) {
+            files.fail(&error);
+        }
+    }
+
+    /// Appends encoded frames to the file and to the pending rewrite. `None` stands for dropped records.
+    fn append_frames(&self, files: &mut Files, frames: Option<Vec<u8>>) {
+        let Some(frames) = frames else {
+            files.current = None;
+            files.carried = None;
+            return;
+        };
+        files.carried.take_if(|carried| carried.len() + frames.len() > self.bytes_max / 4);
+        if let Some(carried) = &mut files.carried {
+            carried.extend_from_slice(&frames);
+        }
+        files.current.take_if(|file| file.size + frames.len() > self.bytes_max);
+        if let Some(Err(error)) = files.current.as_mut().map(|file| file.append(&frames)) {
+            files.fail(&error);
+        }
+    }
+
+    /// Informs the journal whether the file needs a rewrite.
+    fn report_capacity(&self, files: &Files) {
+        let journal = &mut self.history.lock().journal;
+        match &files.current {
+            // The rewrite starts early, so that the file has room for the batches that arrive in the meantime.
+            Some(file) => {
+                let free = self.bytes_max.saturating_sub(file.size);
+                journal.is_nearly_full = free < (file.size - file.snapshot_size) / 4;
             }
-            self.rewritten = Some(Instant::now());
+            None if files.carried.is_none() => journal.stop(),
+            None => {}
         }
-        state.table.start_snapshot();
-        (state.unsaved, state.has_stale_file) = (Some(Default::default()), false);
-        drop(state);
-        self.saved = Some(checkpoint);
-        let parts = std::iter::from_fn(|| history.lock().table.next_snapshot_part());
-        let replaced = self.file.replace(parts, checkpoint);
-        history.lock().table.end_snapshot();
-        replaced?;
-        if std::mem::take(&mut self.is_failing) {
-            info!("the history is being saved again");
-        }
-        Ok(())
     }
 
-    fn save_or_log(&mut self, history: &History, is_forced: bool) {
-        let saved =
-            self.save(history, is_forced).and_then(|()| if is_forced { self.file.sync() } else { Ok(()) });
-        if let Err(error) = saved {
-            self.saved = None;
-            if !std::mem::replace(&mut self.is_failing, true) {
-                warn!(%error, "failed to save the history; keeping it in memory and retrying");
-            }
+    fn files(&self) -> MutexGuard<'_, Files> {
+        self.files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Files {
+    fn fail(&mut self, error: &io::Error) {
+        self.current = None;
+        if !std::mem::replace(&mut self.is_failing, true) {
+            warn!(%error, "failed to save the history; keeping it in memory and retrying");
         }
     }
 }
 
-/// A handle to the task that expires and saves a history.
-#[derive(Debug, Clone)]
-pub(crate) struct Saver(mpsc::Sender<oneshot::Sender<()>>);
+impl Rewrite {
+    /// Replaces the file. If that fails, removes the old file, because it may contain purged values, and because the
+    /// store needs the space more.
+    pub(crate) fn run(self) {
+        let saver = &self.saver;
+        let parts = std::iter::from_fn(|| saver.history.lock().table.next_snapshot_part());
+        let created = HistoryFile::create(&saver.directory, self.checkpoint, parts);
+        saver.history.lock().table.end_snapshot();
+        let outcome = self.install(created).and_then(|()| file::sync_directory(&saver.directory));
+        saver.history.lock().journal.is_rewriting = false;
+        let failure = outcome.err().map(|error| error.to_string());
+        saver.rewritten.send_replace(Rewritten { removals: self.removals, failure });
+    }
 
-impl Saver {
-    /// Starts the task. It saves the history once more and exits when `stopped` resolves.
-    pub(crate) fn spawn(
-        history: Arc<History>,
-        directory: Option<PathBuf>,
-        retention: Duration,
-        stopped: impl Future<Output = ()> + Send + 'static,
-    ) -> Self {
-        let (sender, mut requests) = mpsc::channel::<oneshot::Sender<()>>(1);
-        tokio::spawn(async move {
-            let (mut writer, mut stopped) = (directory.map(Writer::new), std::pin::pin!(stopped));
-            let expiry_interval = (retention / EXPIRIES).clamp(SAVE_INTERVAL, Duration::from_secs(3_600));
-            let interval = if writer.is_some() { SAVE_INTERVAL } else { expiry_interval };
-            let mut expired = Instant::now();
-            loop {
-                let (request, is_last) = tokio::select! {
-                    () = sleep(interval) => (None, false),
-                    Some(request) = requests.recv() => (Some(request), false),
-                    () = &mut stopped => (None, true),
-                };
-                if expired.elapsed() >= expiry_interval {
-                    expire(&history, retention);
-                    expired = Instant::now();
-                }
-                let is_forced = is_last || request.is_some();
-                if let Some(mut busy) = writer.take_if(|writer| is_forced || writer.has_work(&history)) {
-                    let history = history.clone();
-                    let saved = spawn_blocking(move || {
-                        busy.save_or_log(&history, is_forced);
-                        busy
-                    });
-                    writer = saved.await.ok();
-                }
-                if let Some(request) = request {
-                    // The caller may have been cancelled.
-                    let _ = request.send(());
-                }
-                if is_last {
-                    return;
-                }
-            }
+    /// Fails if the old file is still in place.
+    fn install(&self, created: io::Result<HistoryFile>) -> io::Result<()> {
+        let saver = &self.saver;
+        let mut files = saver.files();
+        let carried = files.carried.take();
+        let installed = created.and_then(|mut file| {
+            let carried =
+                carried.filter(|frames| frames.is_empty() || file.size + frames.len() <= saver.bytes_max);
+            file.append(carried.as_deref().unwrap_or_default())?;
+            file.install(&saver.directory)?;
+            Ok(carried.is_some().then_some(file))
         });
-        Self(sender)
-    }
-
-    /// Waits until the task has tried to save all earlier changes.
-    pub(crate) async fn flush(&self) {
-        let (request, done) = oneshot::channel();
-        // If the task has exited, it has made its last save.
-        if self.0.send(request).await.is_ok() {
-            let _ = done.await;
+        match installed {
+            Ok(file) => {
+                files.current = file;
+                if std::mem::take(&mut files.is_failing) {
+                    info!("the history is being saved again");
+                }
+                Ok(())
+            }
+            Err(error) => {
+                files.fail(&error);
+                file::remove(&saver.directory)
+            }
         }
-    }
-
-    /// Waits until the task has exited.
-    pub(crate) async fn closed(&self) {
-        self.0.closed().await;
     }
 }

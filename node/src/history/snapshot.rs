@@ -3,54 +3,38 @@
 //! The snapshot is encoded in parts, so that a rewrite neither blocks writes for long nor needs memory for the whole
 //! file. The table encodes a list ahead of its turn before it changes that list.
 
-use super::file::Frame;
-use super::lists::{Lists, Name};
-use super::unrecorded::UnrecordedDeletes;
-use super::version::{Version, Versions, prefetch};
-use std::collections::HashSet;
+use super::frame::Frame;
+use super::list::{List, Removed};
+use super::record::Record;
 
 /// The size at which a part ends. A list is never split between parts.
 const PART_BYTES: usize = 128 << 10;
 
 #[derive(Debug)]
 pub(super) struct Snapshot {
+    pub(super) number: u64,
     /// The records that have been encoded since the last part.
-    frame: Frame,
-    /// The keys whose lists have not been encoded yet.
-    remaining: HashSet<Name>,
+    pub(super) frame: Frame,
+    /// The key at which the next part starts, or `None` after the last key.
+    pub(super) next_key: Option<String>,
 }
 
 impl Snapshot {
-    pub(super) fn new(lists: &Lists, unrecorded: &UnrecordedDeletes) -> Self {
-        let mut frame = Frame::default();
-        for (key, kind, at_us) in unrecorded.iter_from("") {
-            frame.push(key, &Version::unrecorded_delete(kind, at_us));
+    /// Encodes `list` if that has not happened yet. Must be called before the list changes.
+    pub(super) fn preserve(&mut self, list: &mut List) {
+        if list.snapshot == self.number {
+            return;
         }
-        Self { frame, remaining: lists.iter().map(|(key, _)| Name(key.clone())).collect() }
+        list.snapshot = self.number;
+        for version in list.versions() {
+            self.frame.push(list.key.as_str(), &Record::Added(version.clone()));
+        }
+        if list.removed != Removed::default() {
+            self.frame.push(list.key.as_str(), &Record::Removed(list.removed));
+        }
     }
 
-    /// Encodes the list of `key` if that has not happened yet. Must be called before the list changes.
-    pub(super) fn preserve(&mut self, key: &str, versions: &Versions) {
-        if self.remaining.remove(key) {
-            encode(&mut self.frame, key, versions);
-        }
+    pub(super) fn has_full_part(&self) -> bool {
+        self.frame.len() >= PART_BYTES
     }
-
-    /// Returns the next encoded records, or `None` at the end.
-    pub(super) fn next_part(&mut self, lists: &Lists) -> Option<Vec<u8>> {
-        let mut remaining = self.remaining.extract_if(|_| true);
-        while self.frame.len() < PART_BYTES
-            && let Some(name) = remaining.next()
-        {
-            let (key, versions) = lists.get(name.0.as_str()).expect("a list is encoded before it is removed");
-            encode(&mut self.frame, key.as_str(), versions);
-        }
-        (!self.frame.is_empty()).then(|| self.frame.take_records())
-    }
-}
-
-/// Appends the list of `key` to `frame`.
-fn encode(frame: &mut Frame, key: &str, versions: &Versions) {
-    prefetch(versions.list().iter().filter_map(|version| version.value.as_ref()));
-    versions.list().iter().for_each(|version| frame.push(key, version));
 }

@@ -1,58 +1,60 @@
-//! The timeline of a key: its recorded versions together with its live writes in the store.
+//! The versions of keys as listings show them: the recorded versions together with the live writes in the store.
 
-use super::table::Table;
-use super::version::{Author, Content, Previous, Version};
+use super::state::State;
+use super::version::{Author, Content, Undo, Version};
+use rumormill_api::history::{ChangeList, VersionView};
 use rumormill_core::Store;
 use rumormill_core::store::Key;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-/// The versions of a key with their values, oldest first.
+/// The versions of a key with their values. Those that reads returned are in the order in which they did, and the
+/// others are placed by their timestamps.
 #[derive(Debug)]
 pub(super) struct Timeline {
-    pub(super) versions: Vec<Version>,
+    versions: Vec<Version>,
     /// ID of the current version, which may be a delete.
     pub(super) current: Option<u64>,
 }
 
-/// The state of a key at some time.
-#[derive(Debug, PartialEq)]
-pub(super) enum Past<'a> {
-    /// The key has not changed since.
-    Unchanged,
-    /// The key did not exist yet.
-    Absent,
-    Version(&'a Version),
-    /// The key had a TTL, or may have had one.
-    Ttl,
-    /// The version from that time may be missing.
-    Unknown,
-}
-
 impl Timeline {
     /// Returns the timeline of `key`, with the recorded versions that `is_wanted` selects and all live values.
-    pub(super) fn new(table: &Table, store: &Store, key: &Key, is_wanted: impl Fn(&Version) -> bool) -> Self {
+    pub(super) fn new(state: &State, store: &Store, key: &Key, is_wanted: impl Fn(&Version) -> bool) -> Self {
         let (live, winner) = store.register_writes(key);
-        let recorded = table.get(key.as_str()).map_or(&[][..], |versions| versions.list());
-        let is_kept = |version: &&Version| match live.iter().any(|write| write.id == version.id) {
-            true => true,
-            false => !version.is_live() && is_wanted(version),
-        };
-        let mut versions: Vec<Version> = recorded.iter().filter(is_kept).cloned().collect();
-        for write in live.iter().filter(|write| !write.expires) {
-            let position = match versions.iter().rposition(|version| version.id == write.id) {
-                Some(position) => position,
-                None if write.value.is_none() => continue,
-                None => {
-                    let author = Arc::new(Author { writer: Some(write.writer.clone()), token: None });
-                    let position = versions.partition_point(|version| version.at_us <= write.stamp_us);
-                    versions.insert(position, Version::new(write, author));
-                    position
-                }
-            };
-            versions[position].value = write.value.cloned();
-            versions[position].is_lost = winner.is_some_and(|winner| winner != write.id);
+        let recorded = state.table.get(key.as_str()).into_iter().flat_map(|list| list.versions());
+        let recorded = recorded.filter(|version| version.content != Content::Marker);
+        // A write arrives twice if a crash has removed it from the store.
+        let mut ids = HashSet::new();
+        let mut versions: Vec<Version> = Vec::new();
+        for version in recorded.clone().rev() {
+            let is_in_store = live.iter().any(|write| write.id == version.id);
+            let is_kept = is_in_store || (!version.is_live() && is_wanted(version));
+            if is_kept && ids.insert(version.id) {
+                versions.push(version.clone());
+            }
         }
-        let deleted = recorded.last().filter(|last| last.content == Content::Delete);
+        versions.reverse();
+        for write in live.iter().filter(|write| !write.expires) {
+            let is_lost = winner.is_some_and(|winner| winner != write.id);
+            if is_lost && state.is_covered(key.as_str(), write) {
+                versions.retain(|version| version.id != write.id);
+                continue;
+            }
+            if write.value.is_some() && ids.insert(write.id) {
+                let author = Arc::new(Author { writer: Some(write.writer.clone()), token: None });
+                versions.push(Version::new(write, author));
+            }
+            if let Some(version) = versions.iter_mut().rfind(|version| version.id == write.id) {
+                version.value = write.value.cloned();
+                version.is_lost = is_lost;
+            }
+        }
+        let order = sort_keys(recorded.clone());
+        let sort_key = |version: &Version| order.get(&version.id).copied().unwrap_or(version.at_us);
+        versions.sort_by_key(sort_key);
+        let last = recorded.max_by_key(|version| sort_key(version));
+        let deleted = last.filter(|last| last.content == Content::Delete);
         Self { versions, current: winner.or(deleted.map(|last| last.id)) }
     }
 
@@ -63,35 +65,67 @@ impl Timeline {
         self.versions.iter().rfind(is_current).into_iter().chain(others)
     }
 
-    /// Returns the state at `at_us`. The history must contain every delete since then.
-    pub(super) fn at(&self, at_us: u64) -> Past<'_> {
-        let (earlier, later) = self.versions.split_at(self.versions.partition_point(|it| it.at_us <= at_us));
-        match (winner(earlier), later.first()) {
-            (_, None) => Past::Unchanged,
-            (_, Some(next)) if next.has_gap => Past::Unknown,
-            (Some(version), _) if version.content == Content::Ttl => Past::Ttl,
-            (Some(version), _) => Past::Version(version),
-            (None, Some(next)) if next.is_creation && !self.follows_unrecorded(next) => Past::Absent,
-            // The first version has no gap, and replaced a value with a TTL or the tombstone of such a value.
-            (None, Some(_)) => Past::Ttl,
-        }
-    }
-
-    /// Returns `true` if `version` replaced a write that the timeline does not contain. A value with a TTL leaves
-    /// no record, so its tombstone is the only evidence that the key existed. The time at which it expired is unknown.
-    fn follows_unrecorded(&self, version: &Version) -> bool {
-        matches!(version.previous, Previous::Id(id) if self.versions.iter().all(|other| other.id != id))
+    fn view(&self, state: &State, key: &Key, version: &Version) -> VersionView {
+        let local_us = version.arrival.and_then(|arrival| state.coverage.wall_us(arrival.at));
+        version.view(key.as_str(), Some(version.id) == self.current, local_us)
     }
 }
 
-/// Returns the version that reads would return if `versions` were all the writes.
-fn winner(versions: &[Version]) -> Option<&Version> {
-    let last = versions.last()?;
-    // A delete loses against a concurrent value, but only from the time of that value. The values that the delete
-    // replaced ended when it arrived at the latest.
-    let outlives = |version: &&Version| {
-        version.content == Content::Value && (version.is_live() || version.ended_us > last.ended_us)
-    };
-    let is_lost_delete = last.is_lost && last.content == Content::Delete;
-    versions.iter().filter(|_| is_lost_delete).rfind(outlives).or(Some(last))
+/// Returns a later timestamp for each version that changed reads after a version from a clock that was ahead.
+fn sort_keys<'a>(recorded: impl Iterator<Item = &'a Version>) -> HashMap<u64, u64> {
+    let mut raised = HashMap::new();
+    let mut latest_us = 0;
+    for version in recorded {
+        let has_changed_reads = version.arrival.is_some_and(|arrival| arrival.undo != Undo::Unchanged);
+        if has_changed_reads && version.at_us < latest_us {
+            raised.insert(version.id, latest_us);
+        }
+        latest_us = latest_us.max(version.at_us);
+    }
+    raised
+}
+
+/// Returns up to `limit` versions of `key`, starting with the current one.
+pub(super) fn key_versions(state: &State, store: &Store, key: &Key, limit: usize) -> Vec<VersionView> {
+    let timeline = Timeline::new(state, store, key, |_| true);
+    let versions = timeline.newest_first().filter(|version| version.is_listed()).take(limit);
+    versions.map(|version| timeline.view(state, key, version)).collect()
+}
+
+/// Returns the latest versions under `prefix` before `before_us`.
+pub(super) fn recent_changes(
+    state: &State,
+    store: &Store,
+    prefix: &str,
+    before_us: u64,
+    limit: usize,
+) -> ChangeList {
+    let is_candidate = |version: &Version| version.at_us < before_us && version.is_listed();
+    let mut times: Vec<(u64, &Key)> = Vec::new();
+    for list in state.table.lists().filter(|list| list.key.as_str().starts_with(prefix)) {
+        let versions = list.versions().iter().filter(|version| is_candidate(version));
+        times.extend(versions.map(|version| (version.at_us, &list.key)));
+    }
+    let has_more = times.len() > limit;
+    let mut from_us = 0;
+    if has_more {
+        let (_, (at_us, _), _) = times.select_nth_unstable_by_key(limit - 1, |(at_us, _)| Reverse(*at_us));
+        from_us = *at_us;
+    }
+    let is_wanted = |version: &Version| is_candidate(version) && version.at_us >= from_us;
+    let keys: BTreeSet<&Key> =
+        times.iter().filter(|(at_us, _)| *at_us >= from_us).map(|(_, key)| *key).collect();
+    let mut changes = Vec::new();
+    for key in keys {
+        let timeline = Timeline::new(state, store, key, is_wanted);
+        let versions = timeline.versions.iter().filter(|version| is_wanted(version));
+        changes.extend(versions.map(|version| timeline.view(state, key, version)));
+    }
+    changes.sort_by_key(|change| Reverse(change.at_us));
+    let mut list = ChangeList::default();
+    list.enabled = true;
+    list.since_us = state.coverage.since_us();
+    list.changes = changes;
+    list.next_before_us = has_more.then_some(from_us);
+    list
 }

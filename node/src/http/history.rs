@@ -9,7 +9,9 @@ use crate::history::HistoryError;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rumormill_api::history::{ChangeList, KeyHistory, KeyRollback, PrefixRollback, PurgeView, RollbackView};
+use rumormill_api::history::{
+    ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
+};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -24,7 +26,7 @@ const LIMIT_DEFAULT: u32 = 100;
 pub(super) fn router() -> OpenApiRouter<NodeHandle> {
     OpenApiRouter::new()
         .routes(routes!(key_history, purge_history))
-        .routes(routes!(recent_changes))
+        .routes(routes!(recent_changes, purge_prefix))
         .routes(routes!(rollback_key))
         .routes(routes!(rollback_prefix))
 }
@@ -53,6 +55,14 @@ struct ChangesQuery {
     limit: Option<u32>,
 }
 
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct PurgeQuery {
+    /// Purge the keys that start with this prefix. It must not be empty.
+    prefix: String,
+}
+
 fn checked(limit: Option<u32>) -> Result<usize, Failure> {
     match limit.unwrap_or(LIMIT_DEFAULT) {
         limit @ 1..=LIMIT_MAX => Ok(limit as usize),
@@ -65,6 +75,14 @@ fn checked(limit: Option<u32>) -> Result<usize, Failure> {
 
 fn failure(error: HistoryError) -> Failure {
     let detail = error.to_string();
+    let usable = error.usable_times().unwrap_or_default();
+    let reason = match error {
+        HistoryError::Unrecorded { .. } => Some("unrecorded"),
+        HistoryError::AmbiguousTime { .. } => Some("ambiguous-time"),
+        HistoryError::Gap { .. } => Some("evicted"),
+        HistoryError::Behind { .. } => Some("behind"),
+        _ => None,
+    };
     let (status, kind, title) = match error {
         HistoryError::Change(error) => return error.into(),
         HistoryError::Disabled => (StatusCode::CONFLICT, "history-disabled", "History is disabled"),
@@ -75,12 +93,19 @@ fn failure(error: HistoryError) -> Failure {
         }
         HistoryError::NotRegister { .. } => (StatusCode::CONFLICT, "wrong-kind", "Wrong kind of value"),
         HistoryError::TooOld { .. } => (StatusCode::CONFLICT, "history-too-short", "History is too short"),
+        HistoryError::InvalidPrefix { .. } => (StatusCode::BAD_REQUEST, "invalid-query", "Invalid query"),
+        HistoryError::PurgeNotSaved { .. } => {
+            (StatusCode::INSUFFICIENT_STORAGE, "purge-not-saved", "Purge is not on disk")
+        }
         HistoryError::PreviousUnknown { .. }
+        | HistoryError::Unrecorded { .. }
+        | HistoryError::AmbiguousTime { .. }
+        | HistoryError::Behind { .. }
         | HistoryError::PreviousHadTtl { .. }
         | HistoryError::Gap { .. }
         | HistoryError::NotSynced => (StatusCode::CONFLICT, "history-incomplete", "History is incomplete"),
     };
-    problem(status, kind, title, detail)
+    problem(status, kind, title, detail).with_reason(reason).with_usable_times(usable)
 }
 
 /// Lists the versions of a register that this node has seen.
@@ -107,12 +132,27 @@ async fn key_history(
     ("key" = String, Path, description = "The key, percent-encoded"),
 ), responses(
     (status = 200, description = "This node has purged the versions", body = PurgeView),
+    (status = 507, description = "The purge is in effect, but the disk write failed"),
 ))]
 async fn purge_history(
     State(node): State<NodeHandle>,
     Named(key): Named,
 ) -> Result<Json<PurgeView>, Failure> {
     node.purge_history(&key).await.map(Json).map_err(failure)
+}
+
+/// Purges the earlier versions of all registers under a prefix on all nodes.
+///
+/// A node of version 0.2.0 applies this purge only when it is upgraded.
+#[utoipa::path(delete, path = "/history/changes", tag = "store", params(PurgeQuery), responses(
+    (status = 200, description = "This node has purged the versions", body = PrefixPurgeView),
+    (status = 507, description = "The purge is in effect, but the disk write failed"),
+))]
+async fn purge_prefix(
+    State(node): State<NodeHandle>,
+    QueryString(PurgeQuery { prefix }): QueryString<PurgeQuery>,
+) -> Result<Json<PrefixPurgeView>, Failure> {
+    node.purge_history_prefix(&prefix).await.map(Json).map_err(failure)
 }
 
 /// Lists the recent versions of all registers.
@@ -143,12 +183,12 @@ async fn rollback_key(
     node.rollback(&key, request).await.map(Json).map_err(failure)
 }
 
-/// Restores the registers under a prefix to their state at an earlier time.
+/// Restores the registers under a prefix to the values that this node returned at an earlier time.
 ///
 /// Deleted keys return, and keys that were created since are deleted. The writes are not atomic.
 #[utoipa::path(post, path = "/rollback", tag = "store", request_body = PrefixRollback, responses(
     (status = 200, description = "The changes, and the keys that cannot be restored", body = RollbackView),
-    (status = 409, description = "The history is disabled or incomplete, `plan` is outdated, or a later write failed"),
+    (status = 409, description = "The history is disabled or incomplete, the node was behind, `plan` is outdated, or a later write failed"),
     (status = 507, description = "The store is full"),
 ))]
 async fn rollback_prefix(

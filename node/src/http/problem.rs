@@ -2,6 +2,7 @@
 //! invalid requests in that format.
 
 use crate::handle::{ForgetNodeError, JoinError, LogError, Stopped, TuneError};
+use crate::history::UsableTimes;
 use crate::runtime::disk::FlushError;
 use crate::services::PublishError;
 use crate::write::ChangeError;
@@ -36,6 +37,13 @@ impl Failure {
     /// Sets the stable identifier that distinguishes problems of the same type.
     pub(super) fn with_reason(mut self, reason: Option<&'static str>) -> Self {
         self.1.reason = reason.map(Into::into);
+        self
+    }
+
+    /// Adds the times that a refused rollback can use instead.
+    pub(super) fn with_usable_times(mut self, usable: UsableTimes) -> Self {
+        self.1.earlier_us = usable.earlier_us;
+        self.1.later_us = usable.later_us;
         self
     }
 

@@ -3,11 +3,16 @@
 //! It commits ten times per second, and immediately when a durable write or 1,000 changes are waiting.
 //! Commits run on blocking threads, so they never delay gossip. Changes made in the meantime are tracked by
 //! the store, once per key. The `rumormill-disk` crate implements the commits and the file format.
+//!
+//! The task also saves the history, so that its file has a checkpoint for each commit.
 
 use super::driver::{Caller, Listener};
 use super::stopped::Stopped;
+use crate::history::journal::Batch;
+use crate::history::saver::Saver;
 use crate::services::saved::SavedInstances;
 use rumormill_api::DiskView;
+use rumormill_core::store::Saved;
 use rumormill_core::{Instance, NodeId, Store};
 use rumormill_disk::{CommitError, Disk, Folder};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -147,6 +152,13 @@ impl DiskWatch {
     }
 }
 
+/// The changes of the store and of its history up to the same moment.
+#[derive(Debug, Default)]
+struct Changes {
+    store: Vec<Saved>,
+    history: Option<Batch>,
+}
+
 /// The commit task.
 #[derive(Debug)]
 pub(crate) struct CommitTask {
@@ -155,6 +167,8 @@ pub(crate) struct CommitTask {
     saved: SavedInstances,
     every: Duration,
     taken: Arc<AtomicU64>,
+    /// Set once a shutdown has begun.
+    last: Arc<OnceLock<u64>>,
     wanted: Arc<Notify>,
     progress: watch::Sender<Progress>,
 }
@@ -176,12 +190,13 @@ impl CommitTask {
             progress: watched,
             restored: saved.instances().into(),
         };
-        (Self { node, disk, saved, every, taken, wanted, progress }, watch)
+        (Self { node, disk, saved, every, taken, last: watch.last.clone(), wanted, progress }, watch)
     }
 
     /// Commits changes until the node stops.
-    pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>) {
-        let Self { node, mut disk, mut saved, every, taken, wanted, progress } = self;
+    pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>, saver: Option<Saver>) {
+        let Self { node, mut disk, mut saved, every, taken, last, wanted, progress } = self;
+        let mut rewriting = None;
         // The size of the store when the last batch was taken.
         let mut batch_size = (0, 0);
         loop {
@@ -198,26 +213,34 @@ impl CommitTask {
             // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
             // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
             let (count, read_instances) = (taken.clone(), saved.reader());
-            let changes = caller.call(move |driver| {
-                let (contacts, instances) = (driver.engine.contacts(), read_instances(&driver.engine));
+            let is_last = last.get().is_some();
+            let pending = caller.call(move |driver| {
+                let contacts = driver.engine.contacts();
+                let instances = read_instances(&driver.engine);
                 let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
                 if is_refused && size >= batch_size {
-                    return (Vec::new(), contacts, instances, batch_size);
+                    return (Changes::default(), contacts, instances, batch_size);
                 }
                 count.fetch_add(1, Ordering::SeqCst);
-                (driver.engine.save(), contacts, instances, size)
+                let history = driver.history.as_ref().map(|history| history.cut(is_last));
+                (Changes { store: driver.engine.save(), history }, contacts, instances, size)
             });
-            let Some((changes, contacts, instances, size)) = changes.await else { break };
+            let Some((changes, contacts, instances, size)) = pending.await else { break };
             batch_size = size;
-            let has_changes = is_refused || !changes.is_empty();
+            let has_changes = is_refused || !changes.store.is_empty();
+            let saver = saver.clone();
             let committed = spawn_blocking(move || {
-                let outcome = disk.commit(changes, &contacts);
+                let rewrite = saver.zip(changes.history).and_then(|(saver, batch)| saver.append(batch));
+                let outcome = disk.commit(changes.store, &contacts);
                 let outcome = outcome.and_then(|()| saved.save(instances).map_err(CommitError::Refused));
-                ((disk, saved), outcome)
+                ((disk, saved), rewrite, outcome)
             });
             // The runtime is shutting down.
-            let Ok((back, outcome)) = committed.await else { return };
+            let Ok((back, rewrite, outcome)) = committed.await else { return };
             (disk, saved) = back;
+            if let Some(rewrite) = rewrite {
+                rewriting = Some(spawn_blocking(|| rewrite.run()));
+            }
             match outcome {
                 Ok(()) => {
                     if is_refused {
@@ -248,6 +271,13 @@ impl CommitTask {
                 }
             }
         }
+        // These tasks fail only if the runtime is shutting down.
+        if let Some(rewriting) = rewriting {
+            let _ = rewriting.await;
+        }
+        if let Some(saver) = saver {
+            let _ = spawn_blocking(move || saver.save()).await;
+        }
         // Closing the file can block too.
         let _ = spawn_blocking(move || drop(disk)).await;
         drop(progress);
@@ -258,6 +288,26 @@ impl CommitTask {
 mod tests {
     use super::*;
     use crate::Node;
+
+    #[tokio::test]
+    async fn purge_is_on_disk_when_it_returns() {
+        let directory = std::env::temp_dir().join(format!("rumormill-purge-{}", std::process::id()));
+        let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
+        builder.pace.every = Duration::from_secs(24 * 3_600);
+        let node = builder.start().await.expect("start");
+        let contains = |file: &str, text: &str| {
+            let bytes = std::fs::read(directory.join(file)).expect("read the file");
+            String::from_utf8_lossy(&bytes).contains(text)
+        };
+        node.set("password", "hunter2").await.expect("set");
+        node.delete("password").await.expect("delete");
+        node.flush().await.expect("flush");
+        node.purge_history("password").await.expect("purge");
+        assert!(contains("state.redb", "rumormill:purged:"));
+        assert!(!contains("history.log", "hunter2"));
+        node.shutdown().await;
+        std::fs::remove_dir_all(&directory).expect("remove the data directory");
+    }
 
     #[tokio::test]
     async fn burst_of_changes_triggers_a_commit() {

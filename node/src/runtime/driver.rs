@@ -6,7 +6,7 @@
 use super::acks::AckReceivers;
 use super::capacity::Capacity;
 use super::clock::{self, Clock, PeerClocks};
-use crate::history::record::History;
+use crate::history::recorder::History;
 use crate::net::faults::Faults;
 use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
 use crate::observability::log;
@@ -41,6 +41,9 @@ pub(crate) const ACCEPTED_MAX: usize = 64;
 /// Drift of the system clock, in microseconds, above which timestamps follow it. This is far more than the
 /// time that it takes to read both clocks.
 const CLOCK_STEP_MAX_US: u64 = 50_000;
+
+/// Maximum time between two clock readings that count as simultaneous, in microseconds.
+const CLOCK_READ_MAX_US: u64 = 1_000;
 
 /// Maximum number of link events handled before the engine's outputs are performed.
 const BATCH: usize = 32;
@@ -271,7 +274,6 @@ where
         let mut batch = Vec::with_capacity(BATCH);
         self.listener.on_start(&mut self.engine, self.clock.now());
         loop {
-            self.follow_clock();
             self.perform();
             let deadline = self.deadline();
             let is_due = deadline.is_some_and(|at| at <= self.now());
@@ -291,11 +293,19 @@ where
             };
             tokio::select! {
                 _ = mailbox.reports.recv_many(&mut batch, BATCH) => {
+                    self.follow_clock();
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                 }
-                Some(accepted) = mailbox.accepted.recv() => self.accept(accepted),
-                Some(call) = mailbox.calls.recv() => call(&mut self),
+                Some(accepted) = mailbox.accepted.recv() => {
+                    self.follow_clock();
+                    self.accept(accepted);
+                }
+                Some(call) = mailbox.calls.recv() => {
+                    self.follow_clock();
+                    call(&mut self);
+                }
                 () = sleep => {
+                    self.follow_clock();
                     // Handle queued messages first, so that a peer whose response has arrived does not time
                     // out.
                     let waiting = mailbox.reports.len();
@@ -328,15 +338,22 @@ where
         self.engine.stats()
     }
 
-    /// Detects a step of the system clock and reports it to the listener.
+    /// Detects a step of the system clock and reports it to the listener. This precedes each input, so that the
+    /// history records the input after the step.
     fn follow_clock(&mut self) {
-        let (unix, now) = ((self.machine_clock)(), self.now());
+        let now = self.now();
+        let unix = (self.machine_clock)();
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
-        if ahead.abs_diff(self.unix_ahead) > CLOCK_STEP_MAX_US {
-            log::clock_set(self.engine.id(), ahead.saturating_sub(self.unix_ahead));
-            self.unix_ahead = ahead;
-            self.listener.clock_set(&mut self.engine, unix, now);
+        if ahead.abs_diff(self.unix_ahead) <= CLOCK_STEP_MAX_US {
+            return;
         }
+        // A thread that was preempted between the two readings has measured its pause.
+        if self.now().since(now).as_micros() > CLOCK_READ_MAX_US {
+            return;
+        }
+        log::clock_set(self.engine.id(), ahead.saturating_sub(self.unix_ahead));
+        self.unix_ahead = ahead;
+        self.listener.clock_set(&mut self.engine, unix, now);
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -444,7 +461,7 @@ where
     }
 
     /// Performs all pending outputs of the engine.
-    fn perform(&mut self) {
+    pub(crate) fn perform(&mut self) {
         while let Some(output) = self.engine.poll() {
             match output {
                 Output::Dial { link, address } => self.dial(link, address),

@@ -100,11 +100,12 @@ const RULES: [Rule; 5] = [
             "DELETE /api/v1/keys/{key}", "GET /api/v1/owners/{key}", "GET /api/v1/watch/owners/{key}",
             "GET /api/v1/watch/cluster", "GET /api/v1/prometheus/targets", "GET /api/v1/history/changes",
             "GET /api/v1/history/keys/{key}", "DELETE /api/v1/history/keys/{key}", "POST /api/v1/rollback/keys/{key}",
+            "DELETE /api/v1/history/changes",
         ],
         commands: &["del", "owners", "render", "history"],
         calls: &[
             "delete", "set_remove", "owners", "watch_owners", "watch_cluster", "watch_catalog", "accept_data_loss",
-            "rollback", "purge_history",
+            "rollback", "purge_history", "purge_history_prefix",
         ],
     },
     Rule {

@@ -220,3 +220,24 @@ async fn disabled_history_is_reported() {
     let refused = request(&node, "POST", "/api/v1/rollback", &[], r#"{"prefix":"","to_us":1}"#).await;
     check_problem(&refused, 409, "history-disabled", "history_bytes_max");
 }
+
+#[tokio::test]
+async fn refusal_names_a_usable_time_in_its_fields() {
+    let node = node("a").start().await.expect("the node starts");
+    let rollback = async |to_us: &serde_json::Value| {
+        let body = json!({ "prefix": "", "to_us": to_us }).to_string();
+        request(&node, "POST", "/api/v1/rollback", &[], &body).await
+    };
+    let refused = rollback(&json!(1)).await;
+    check_problem(&refused, 409, "history-too-short", "nearest usable time");
+    assert_eq!(rollback(&refused.json()["later_us"]).await.status, 200);
+}
+
+#[tokio::test]
+async fn purge_of_an_empty_or_impossible_prefix_is_rejected() {
+    let node = node("a").start().await.expect("the node starts");
+    for (query, detail) in [("", "prefix"), ("?prefix=", "every key"), ("?prefix=/app/", "leading slash")] {
+        let refused = request(&node, "DELETE", &format!("/api/v1/history/changes{query}"), &[], "").await;
+        check_problem(&refused, 400, "invalid-query", detail);
+    }
+}

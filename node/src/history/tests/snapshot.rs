@@ -1,22 +1,27 @@
 //! Tests of the snapshot from which the file is rewritten.
 
-use super::{Replica, contents, directory, now};
-use crate::history::file::{self, HistoryFile};
-use crate::history::table::Table;
-use std::fs;
+use super::replica::{Replica, now};
+use super::{DEFAULT, Directory};
+use crate::history::file::HistoryFile;
+use crate::history::version::Version;
+use rumormill_core::store::Key;
+use std::collections::{BTreeMap, VecDeque};
+
+fn contents(replica: &Replica) -> BTreeMap<Key, VecDeque<Version>> {
+    replica.history.lock().table.lists().map(|list| (list.key.clone(), list.versions().clone())).collect()
+}
 
 #[test]
 fn rewrite_saves_the_state_at_its_start_in_small_parts_while_the_history_changes() {
-    let (directory, mut a) = (directory("snapshot"), Replica::new("a"));
+    let directory = Directory::new();
+    let mut a = Replica::new("a");
     let names: Vec<String> = (0..1_000).map(|number| format!("k/{number}")).collect();
     for round in 0..3 {
         names.iter().for_each(|name| drop(a.set(name, &format!("{round:0500}"))));
     }
-    let (expected, checkpoint) = {
-        let mut state = a.history.lock();
-        state.table.start_snapshot();
-        (contents(&state.table), state.checkpoint())
-    };
+    let expected = contents(&a);
+    let store = a.store.clone();
+    let checkpoint = a.history.cut(false).checkpoint;
     let mut sizes = Vec::new();
     let parts = std::iter::from_fn(|| {
         for name in names.iter().skip(sizes.len()).step_by(20) {
@@ -24,20 +29,32 @@ fn rewrite_saves_the_state_at_its_start_in_small_parts_while_the_history_changes
             a.set(&format!("new/{name}"), "later");
         }
         if sizes.len() == 5 {
-            assert!(a.history.lock().table.expire(now().as_micros()));
+            assert!(a.history.lock().table.expire(now()));
         }
         a.history.lock().table.next_snapshot_part().inspect(|part| sizes.push(part.len()))
     });
-    HistoryFile::new(directory.clone()).replace(parts, checkpoint).expect("write the file");
+    let file = HistoryFile::create(&directory.0, checkpoint, parts).expect("write the file");
+    file.install(&directory.0).expect("rename the file");
     // The expiry changes all lists, so the sixth part contains all that remain.
     assert_eq!(sizes.len(), 6);
     assert!(sizes[..5].iter().all(|size| *size < 130 << 10), "{sizes:?}");
 
-    let mut table = Table::new(usize::MAX, 0);
-    let read = file::read(&directory, |key, version| {
-        table.update(key.as_str(), |versions| versions.put(key.as_str(), version, None));
-    });
-    assert_eq!(read.expect("the file is intact"), Some(checkpoint));
-    assert!(contents(&table) == expected);
-    fs::remove_dir_all(directory).expect("remove the directory");
+    assert!(contents(&Replica::open(store, Some(&directory), DEFAULT)) == expected);
+}
+
+#[test]
+fn backlog_of_purges_visits_only_the_purged_lists() {
+    let mut a = Replica::new("a");
+    for number in 0..2_000 {
+        a.set(&format!("k/{number}"), "secret");
+        a.delete(&format!("k/{number}"));
+    }
+    // A snapshot in progress marks each list that an update visits.
+    a.history.cut(false);
+    for number in 0..500 {
+        a.purge(&format!("k/{number}"));
+    }
+    let state = a.history.lock();
+    assert_eq!(state.purged_versions, 1_000);
+    assert_eq!(state.table.lists().filter(|list| list.snapshot > 0).count(), 500);
 }

@@ -26,7 +26,11 @@ app/new   delete
         "and skip 1 key that cannot be restored without confirmation",
     );
     node.fails(&format!("{rollback} < /dev/null"), 2, "--yes");
-    node.fails("rumormill rollback --prefix app/ --to 1h --yes", 1, "first start, a crash or eviction");
+    node.fails(
+        "rumormill rollback --prefix app/ --to 1h --yes",
+        1,
+        "first start, an upgrade, a power failure",
+    );
     node.fails("rumormill rollback --prefix app/ --to yesterday", 2, "such as 90s");
     assert_eq!(node.run("rumormill get app/kept"), "2\n");
     assert_eq!(
@@ -87,7 +91,7 @@ fn prefix_rollback_warns_if_the_node_has_restarted_and_is_alone() {
     let time = listed.lines().last().and_then(|line| line.split(' ').next()).expect("a timestamp");
     let rollback = format!("rumormill rollback --prefix app/ --to {time} --dry-run 2>&1 >/dev/null");
     assert_eq!(node.run(&rollback), "");
-    // A crash would make the node refuse the rollback.
+    // A crash before the next commit would make the node refuse the rollback.
     terminate(&node.node.running.0);
     until("the node to exit", || node.node.running.0.try_wait().expect("poll child"));
     node.restart_node();
@@ -138,4 +142,51 @@ fn surprising_results_have_a_note_on_stderr() {
     for command in ["history --prefix app/", "history gone --purge --yes", "token --prefix app/"] {
         assert_eq!(stderr(command), "", "{command}");
     }
+}
+
+#[test]
+fn rollback_of_all_keys_restores_an_emptied_store() {
+    let node = Fixture::new("rollback-all", "");
+    node.run("rumormill set app/a 1; rumormill set top 2");
+    let time = node.run("rumormill history | tail -n 1 | cut -d ' ' -f 1");
+    node.run("rumormill del app/a; rumormill del top");
+    node.run(&format!("rumormill rollback --all --yes --to {time}"));
+    assert_eq!(node.run("rumormill get app/a; rumormill get top"), "1\n2\n");
+}
+
+#[test]
+fn listed_time_of_a_remote_write_restores_that_write() {
+    let node = Fixture::new("rollback-listed", "");
+    let peer = node.peer("rollback-listed-peer", "");
+    peer.run("rumormill set app/a good --acks 1");
+    let time = node.run("rumormill history app/a | tail -n 1 | cut -d ' ' -f 1");
+    node.run(&format!("rumormill set app/a bad; rumormill rollback --prefix app/ --yes --to {time}"));
+    assert_eq!(node.run("rumormill get app/a"), "good\n");
+}
+
+#[test]
+fn prefix_purge_removes_the_versions_of_its_keys_only() {
+    let node = Fixture::new("purge-prefix", "");
+    node.run("for key in secret/a secret/b other; do rumormill set $key hunter2; rumormill del $key; done");
+    node.fails("rumormill history secret/ --purge --yes", 2, "use --prefix secret/");
+    node.fails("rumormill history --prefix secret/ --purge < /dev/null", 2, "--yes");
+    assert!(node.run("rumormill history --prefix secret/ --purge --yes").starts_with("purged 4 versions"));
+    node.fails("rumormill history secret/a", 3, "its history was purged");
+    assert_eq!(node.run("rumormill history").matches("hunter2").count(), 1);
+}
+
+#[test]
+fn impossible_prefix_fails_a_rollback_and_a_purge() {
+    let node = Fixture::new("history-impossible", "");
+    for (command, part) in [
+        ("rollback --prefix /app/ --to 0s", "did you mean 'app/'"),
+        ("rollback --prefix / --to 0s", "--all"),
+        ("rollback --prefix rumormill: --to 0s", "reserved"),
+        ("history --prefix /app/ --purge --yes", "did you mean 'app/'"),
+        ("history --prefix '' --purge --yes", "every key"),
+        ("history --purge --yes", "required"),
+    ] {
+        node.fails(&format!("rumormill {command}"), 2, part);
+    }
+    assert!(node.run("rumormill history --prefix /app/ 2>&1 >/dev/null").contains("did you mean 'app/'"));
 }

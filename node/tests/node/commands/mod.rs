@@ -47,6 +47,8 @@ mod services;
 mod dns;
 /// The `history` and `rollback` commands.
 mod history;
+/// Rollback after random kills under load.
+mod rollback_kills;
 /// The code blocks in `docs/recipes.md`.
 mod recipes;
 /// A fixture that runs a node and shell scripts in a test directory.

@@ -60,7 +60,7 @@ fn needed(method: &str, path: &str) -> Option<Role> {
         | ("POST", "/api/v1/sync/accept-loss" | "/api/v1/members/secret/leave")
         | ("POST", "/api/v1/join" | "/api/v1/leave" | "/api/v1/revocations") => Role::Admin,
         ("GET", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
-        | ("DELETE", "/api/v1/history/keys/secret")
+        | ("DELETE", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
         other => panic!("{other:?} is a new route: add its required role here"),
     })

@@ -356,9 +356,16 @@ fn key(text: &str) -> Result<String, InvalidKey> {
 fn deleted_prefix(text: &str) -> Result<Prefix, String> {
     match text {
         "" => Err("must not be empty, because that would delete every key".to_owned()),
-        _ if text.starts_with(OWN_PREFIX) => Err(format!("keys that start with '{OWN_PREFIX}' are reserved")),
-        _ => Prefix::new(text).map_err(|error| error.to_string()),
+        _ => client_prefix(text),
     }
+}
+
+/// Validates the prefix of keys that clients can write.
+pub(super) fn client_prefix(text: &str) -> Result<Prefix, String> {
+    if text.starts_with(OWN_PREFIX) {
+        return Err(format!("keys that start with '{OWN_PREFIX}' are reserved"));
+    }
+    Prefix::new(text).map_err(|error| error.to_string())
 }
 
 fn integer(text: &str) -> Result<i64, String> {

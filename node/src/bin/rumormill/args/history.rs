@@ -1,27 +1,29 @@
 //! Argument definitions for the `history` and `rollback` commands.
 
-use super::client::Target;
+use super::client::{Target, client_prefix};
 use clap::{ArgGroup, Args};
 use rumormill_core::store::Key;
+use rumormill_node::prefix::Prefix;
 use std::str::FromStr;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "\
+#[command(group = ArgGroup::new("subject"), after_help = "\
 Each node lists the versions that it has seen, so this is not a complete audit log. Requires the cluster key or the \
 admin role.
 
 Examples:
   rumormill history app/pool
   rumormill history --prefix app/ --before 5m
-  rumormill history app/password --purge")]
+  rumormill history app/password --purge
+  rumormill history --prefix secret/ --purge")]
 pub(crate) struct HistoryArgs {
     /// Key whose versions to list [default: the recent changes of all keys]
-    #[arg(value_name = "KEY", value_parser = Key::new)]
+    #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
     pub(crate) name: Option<Key>,
-    /// List the recent changes of the keys with this prefix
-    #[arg(long, conflicts_with = "name")]
+    /// List the recent changes of the keys with this prefix, or purge these keys
+    #[arg(long, group = "subject")]
     pub(crate) prefix: Option<String>,
     /// List the changes before this time: an age such as 10m, or a timestamp such as 2026-01-31T14:00:00Z.
     /// Cannot be combined with KEY
@@ -30,8 +32,9 @@ pub(crate) struct HistoryArgs {
     /// Maximum number of versions
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(crate) limit: u32,
-    /// Permanently remove the key's earlier versions from all nodes, including nodes that return later
-    #[arg(long, requires = "name", conflicts_with_all = ["limit", "prefix", "before"])]
+    /// Permanently remove the earlier versions of the key or the prefix from all nodes, including nodes that return
+    /// later
+    #[arg(long, requires = "subject", conflicts_with_all = ["limit", "before"])]
     pub(crate) purge: bool,
     /// Purge without asking for confirmation
     #[arg(long, short, requires = "purge")]
@@ -47,14 +50,18 @@ A rollback makes new writes, so it can be rolled back too. Requires the cluster 
 Examples:
   rumormill rollback app/pool
   rumormill rollback app/pool --to 5f0c1e9a7b3d2c48
-  rumormill rollback --prefix app/ --to 10m --dry-run")]
+  rumormill rollback --prefix app/ --to 10m --dry-run
+  rumormill rollback --all --to 2026-01-31T14:00:00Z")]
 pub(crate) struct RollbackArgs {
     /// Key to roll back
     #[arg(value_name = "KEY", value_parser = Key::new, group = "subject")]
     pub(crate) name: Option<Key>,
     /// Roll back all keys with this prefix: deleted keys return, and keys that were created since are deleted
     #[arg(long, group = "subject", requires = "to", value_parser = restored_prefix)]
-    pub(crate) prefix: Option<String>,
+    pub(crate) prefix: Option<Prefix>,
+    /// Like --prefix, for all keys
+    #[arg(long, group = "subject", requires = "to")]
+    pub(crate) all: bool,
     /// For a key, a version from `rumormill history` [default: the latest different value]. For a prefix, an age such as
     /// 10m, or a timestamp such as 2026-01-31T14:00:00Z
     #[arg(long, value_name = "VERSION|TIME")]
@@ -62,6 +69,9 @@ pub(crate) struct RollbackArgs {
     /// Show the changes without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Restore what the node returned at that time, even if it was behind other nodes
+    #[arg(long, conflicts_with = "name")]
+    pub(crate) force: bool,
     /// Roll back a prefix without asking for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
@@ -70,11 +80,18 @@ pub(crate) struct RollbackArgs {
 }
 
 /// Validates a prefix to roll back. An empty one is rejected because an unset shell variable would select every key.
-fn restored_prefix(text: &str) -> Result<String, &'static str> {
-    if text.is_empty() {
-        Err("must not be empty, because that would roll back every key")
-    } else {
-        Ok(text.to_owned())
+fn restored_prefix(text: &str) -> Result<Prefix, String> {
+    match text {
+        "" | "/" => Err("must be the start of a key; to roll back every key, use --all".to_owned()),
+        _ => client_prefix(text),
+    }
+}
+
+/// Validates a prefix to purge. An empty one is rejected for the same reason as in a rollback.
+pub(crate) fn purged_prefix(text: &str) -> Result<Prefix, String> {
+    match text {
+        "" => Err("must not be empty, because that would purge every key".to_owned()),
+        _ => client_prefix(text),
     }
 }
 

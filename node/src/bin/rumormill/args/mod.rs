@@ -11,7 +11,7 @@ mod token;
 pub(crate) use client::{
     BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
 };
-pub(crate) use history::{HistoryArgs, RollbackArgs, Time};
+pub(crate) use history::{HistoryArgs, RollbackArgs, Time, purged_prefix};
 pub(crate) use key::KeyArgs;
 pub(crate) use token::TokenArgs;
 

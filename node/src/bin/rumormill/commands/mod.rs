@@ -5,6 +5,7 @@ pub(crate) mod connect;
 mod backup;
 pub(crate) mod dashboard;
 pub(crate) mod history;
+pub(crate) mod rollback;
 pub(crate) mod keygen;
 mod keyring;
 mod owners;

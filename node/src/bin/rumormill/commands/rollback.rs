@@ -1,0 +1,152 @@
+//! `rumormill rollback`.
+
+use super::connect::{Method, client, count, explain, preview, print_json};
+use super::history::{failed, has_type, is_prefix, resolve};
+use crate::args::{RollbackArgs, Time};
+use crate::support::exit::Exit;
+use crate::support::output::{print, table};
+use crate::support::terminal::{Progress, confirm};
+use anyhow::anyhow;
+use rumormill_api::StatusView;
+use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackChange, RollbackView};
+use rumormill_core::Status;
+use rumormill_node::client::{Client, key_path};
+use rumormill_node::history::format_time;
+
+pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
+    let client = client(&args.target)?;
+    let done = match &args.name {
+        Some(key) => rollback_key(&client, key.as_str(), &args).await?,
+        None => rollback_prefix(&client, &args).await?,
+    };
+    let keys = count(done.changes.len() as u64, "key");
+    let skipped = match done.skipped.len() as u64 {
+        0 => String::new(),
+        skipped => format!("; cannot restore {}", count(skipped, "key")),
+    };
+    match (args.target.json, done.changes.is_empty(), done.applied) {
+        (true, ..) => print_json(&done),
+        (false, true, _) => print(&format!("nothing to roll back{skipped}\n")),
+        (false, false, true) => print(&format!("rolled back {keys}{skipped}\n")),
+        (false, false, false) => print(&format!("would roll back {keys}{skipped}\n")),
+    }
+}
+
+async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
+    if args.to.as_deref().is_some_and(|to| to.parse::<Time>().is_ok()) {
+        return Err(Exit::usage(format!(
+            "--to: a time needs --prefix; for one key, pass a VERSION from `rumormill history {key}`"
+        )));
+    }
+    let mut request = KeyRollback::default();
+    request.version = args.to.clone();
+    request.dry_run = args.dry_run;
+    let path = format!("rollback/keys/{}", key_path(key));
+    let done = match client.send(Method::POST, &path, Some(&request)).await {
+        Ok(done) => done,
+        Err(error) if has_type(&error, "no-such-version") && is_prefix(client, key).await => {
+            return Err(Exit::missing(format!(
+                "this node has no versions of '{key}'; to roll back the keys that start with it, use --prefix {key} \
+                 --to TIME"
+            )));
+        }
+        Err(error) => return Err(failed(error)),
+    };
+    print_plan(&done, args)?;
+    Ok(done)
+}
+
+/// Shows the changes, and then makes exactly those.
+async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result<RollbackView> {
+    let to =
+        args.to.as_deref().unwrap_or_default().parse().map_err(|why| Exit::usage(format!("--to: {why}")))?;
+    let mut request = PrefixRollback::default();
+    request.prefix = args.prefix.clone().unwrap_or_default().to_string();
+    request.to_us = resolve(client, to).await?;
+    request.force = args.force;
+    request.dry_run = true;
+    let status: StatusView = client.get("status").await.map_err(explain)?;
+    if request.to_us > status.at_us {
+        let now = format_time(status.at_us);
+        return Err(Exit::usage(format!("--to: the time is in the future; the node's clock shows {now}")));
+    }
+    let planned = send_prefix_rollback(client, &request).await?;
+    print_plan(&planned, args)?;
+    if let Some(reason) = isolation(&status, request.to_us) {
+        eprintln!(
+            "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
+        );
+    }
+    if args.dry_run || planned.changes.is_empty() {
+        return Ok(planned);
+    }
+    if !args.yes {
+        let skipped = match planned.skipped.len() as u64 {
+            0 => String::new(),
+            skipped => format!(" and skip {} that cannot be restored", count(skipped, "key")),
+        };
+        confirm(&format!(
+            "roll back {} to {}{skipped}",
+            count(planned.changes.len() as u64, "key"),
+            format_time(request.to_us)
+        ))?;
+    }
+    // Without a confirmation there is no plan to hold to, and a key that changes constantly must not block it.
+    request.plan = (!args.yes).then_some(planned.plan);
+    request.dry_run = false;
+    send_prefix_rollback(client, &request).await
+}
+
+/// Returns the reason that the node may be missing writes from before `to_us` without knowing it.
+fn isolation(status: &StatusView, to_us: u64) -> Option<String> {
+    let members = |status_of| u64::from(status.members.get(&status_of).copied().unwrap_or(0));
+    let unreachable = members(Status::Suspect) + members(Status::Down);
+    let has_restarted = to_us < status.at_us.saturating_sub(status.uptime_ms * 1_000);
+    if unreachable > 0 {
+        Some(format!("this node cannot reach {}", count(unreachable, "member")))
+    } else {
+        (has_restarted && members(Status::Alive) <= 1)
+            .then(|| "this node has restarted since that time and knows no other node".to_owned())
+    }
+}
+
+async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyhow::Result<RollbackView> {
+    let progress = Progress::waiting(if request.dry_run { "finding the changes" } else { "rolling back" });
+    let result = client.send(Method::POST, "rollback", Some(request)).await;
+    drop(progress);
+    match result {
+        Err(error) if has_type(&error, "history-too-short") => {
+            let filter = if request.prefix.is_empty() {
+                String::new()
+            } else {
+                format!(" --prefix {}", request.prefix)
+            };
+            Err(anyhow!(
+                "{}; to go further back, find the keys with `rumormill history{filter}` and run \
+                 `rumormill rollback KEY` for each",
+                failed(error)
+            ))
+        }
+        result => result.map_err(failed),
+    }
+}
+
+fn print_plan(plan: &RollbackView, args: &RollbackArgs) -> anyhow::Result<()> {
+    let change = |change: &RollbackChange| match &change.value {
+        None => [change.key.clone(), "delete".to_owned(), String::new()],
+        Some(value) => {
+            let action = if change.created { "restore" } else { "overwrite" };
+            [change.key.clone(), action.to_owned(), preview(value, change.binary)]
+        }
+    };
+    let skipped = plan
+        .skipped
+        .iter()
+        .map(|it| [it.key.clone(), format!("cannot restore ({})", it.reason), String::new()]);
+    let rows: Vec<_> = plan.changes.iter().map(change).chain(skipped).collect();
+    if rows.is_empty() || args.target.json {
+        Ok(())
+    } else {
+        print(&table(["KEY", "ACTION", "VALUE"], &rows))
+    }
+}

@@ -1,0 +1,124 @@
+//! Builds the [notes](super::notes) that a node sends.
+
+use super::ages::Sample;
+use super::list::RECENT_MAX;
+use super::notes::{AgeNote, DeleteNote, Encoded, NOTES_BYTES_MAX, WriteNote, WriterAges};
+use super::state::State;
+use super::version::{Content, Previous};
+use rumormill_core::store::{KeyRange, SentDelta};
+use rumormill_core::{Instant, record};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// Returns the notes to send with `delta`.
+pub(super) fn notes(state: &State, delta: &SentDelta<'_>, now: Instant) -> Vec<u8> {
+    let mut builder = Builder { state, delta, now, encoded: Encoded::default() };
+    let mut tombstones = HashSet::new();
+    for (key, id, is_delete) in delta.writes() {
+        if is_delete {
+            tombstones.insert(id);
+        }
+        builder.add_write(key, id);
+    }
+    builder.add_ages();
+    if let Some(range) = delta.listing {
+        builder.add_deletes(range, &tombstones);
+    }
+    let mut encoded = builder.encoded;
+    if delta.listing.is_some() || !tombstones.is_empty() {
+        encoded.since_us = Some(state.coverage.reading_at(state.coverage.deletes_since));
+    }
+    if encoded.writes.is_empty() && encoded.ages.is_empty() && encoded.since_us.is_none() {
+        return Vec::new();
+    }
+    encoded.sent_us = state.coverage.reading_at(now);
+    let bytes = record::encode(&encoded);
+    if bytes.len() <= NOTES_BYTES_MAX { bytes } else { Vec::new() }
+}
+
+struct Builder<'a> {
+    state: &'a State,
+    delta: &'a SentDelta<'a>,
+    now: Instant,
+    encoded: Encoded,
+}
+
+impl Builder<'_> {
+    fn add_write(&mut self, key: &str, id: u64) {
+        let is_repair = self.delta.is_repair();
+        let depth = if is_repair { usize::MAX } else { RECENT_MAX };
+        if let Some(version) = self.state.table.get(key).and_then(|list| list.find_within(id, depth)) {
+            // A rumor lists its predecessors itself.
+            let previous = if is_repair { version.previous } else { Previous::Unknown };
+            let note = self.write_note(id, version.author.token.as_ref(), previous);
+            self.encoded.writes.push(note);
+            self.encoded.known_purges_us.push(Some(version.known_purge_us));
+        } else if let Some(received) = self.state.received.get(id) {
+            let note = self.write_note(id, received.token.as_ref(), Previous::Unknown);
+            self.encoded.writes.push(note);
+            self.encoded.known_purges_us.push(received.known_purge_us);
+        }
+    }
+
+    /// Adds the samples for the writes that the receiver can see for the first time.
+    fn add_ages(&mut self) {
+        let mut samples: Vec<(u64, Sample)> = Vec::new();
+        for (writer, sequence) in self.delta.rumored().chain(self.delta.first_missing.iter().copied()) {
+            let (bound, later) = self.state.table.ages.lookup(writer, sequence);
+            samples.extend(bound.map(|bound| (writer, bound)));
+            if self.delta.starts_repair {
+                samples.extend(later.iter().map(|sample| (writer, *sample)));
+            }
+        }
+        samples.sort_unstable_by_key(|(writer, sample)| (*writer, sample.sequence));
+        samples.dedup();
+        for group in samples.chunk_by(|(left, _), (right, _)| left == right) {
+            let (writer, _) = group[0];
+            let notes = group.iter().map(|(_, sample)| AgeNote {
+                sequence: sample.sequence,
+                age_ms: self.now.since(sample.at).as_millis(),
+            });
+            self.encoded.ages.push(WriterAges { hash: writer.to_le_bytes(), samples: notes.collect() });
+        }
+    }
+
+    /// Describes the deletes in `range` that the receiver is missing, apart from those in `tombstones`.
+    fn add_deletes(&mut self, range: KeyRange<'_>, tombstones: &HashSet<u64>) {
+        let table = &self.state.table;
+        for key in table.keys_from(range.lower_bound()).take_while(|key| !range.ends_before(key.as_str())) {
+            if let Some(list) = table.get(key.as_str())
+                && let Some(last) = list.last_write()
+                && last.content == Content::Delete
+                && let Some(writer) = &last.author.writer
+                && !last.is_lost
+                && !tombstones.contains(&last.id)
+                && (self.delta.is_missing)(key, writer, last.sequence)
+            {
+                let write = self.write_note(last.id, last.author.token.as_ref(), last.previous);
+                self.encoded.deletes.push(DeleteNote {
+                    key: key.clone(),
+                    writer: writer.clone(),
+                    sequence: last.sequence,
+                    at_us: last.at_us,
+                    write,
+                });
+            }
+        }
+    }
+
+    fn write_note(&mut self, id: u64, token: Option<&Arc<str>>, previous: Previous) -> WriteNote {
+        let names = &mut self.encoded.names;
+        let token = match token {
+            None => 0,
+            Some(name) if name.is_empty() => 1,
+            Some(name) => {
+                let index = names.iter().position(|known| known == name).unwrap_or_else(|| {
+                    names.push(name.clone());
+                    names.len() - 1
+                });
+                2 + index as u32
+            }
+        };
+        WriteNote { id: id.to_le_bytes(), token, previous }
+    }
+}

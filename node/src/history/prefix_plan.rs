@@ -1,0 +1,184 @@
+//! Plans the rollback of a prefix.
+//!
+//! What a key's reads returned at the target time is the undo record of its first change after that time. A key
+//! without such a change still has that value. Neither timestamps nor conflicts matter.
+
+use super::error::HistoryError;
+use super::list::List;
+use super::obstacles::{Cause, Obstacles};
+use super::plan::Plan;
+use super::state::State;
+use super::version::{Content, Undo};
+use rumormill_api::history::PrefixRollback;
+use rumormill_core::store::{Key, Kind, RESERVED_PREFIX, Reading};
+use rumormill_core::{Instant, Store};
+use std::collections::BTreeSet;
+
+/// Maximum number of keys from each of the store and the history's indexes that one call to the driver examines.
+const SLICE: usize = 1_000;
+
+/// The planning of a prefix rollback, which proceeds in slices of keys.
+#[derive(Debug)]
+pub(super) struct PrefixPlanner {
+    prefix: String,
+    to_us: u64,
+    is_forced: bool,
+    /// The target in history time, unless the history does not cover it.
+    target: Option<Instant>,
+    /// The last key that has been examined.
+    last_key: Option<Key>,
+    plan: Plan,
+    obstacles: Obstacles,
+}
+
+impl PrefixPlanner {
+    pub(super) fn new(request: &PrefixRollback, state: &State) -> Self {
+        let target = state.coverage.resolve(request.to_us).ok();
+        Self {
+            prefix: request.prefix.clone(),
+            to_us: request.to_us,
+            is_forced: request.force,
+            target,
+            last_key: None,
+            plan: Plan::default(),
+            obstacles: Obstacles::new(target),
+        }
+    }
+
+    /// Examines the next slice of keys. Returns `true` if keys remain.
+    pub(super) fn advance(&mut self, state: &State, store: &Store) -> bool {
+        let start = self.last_key.as_ref().map_or(self.prefix.as_str(), Key::as_str);
+        let slices = [
+            self.slice(store.iter_from(start).map(|entry| entry.key)),
+            self.slice(state.table.keys_from(start).cloned()),
+            self.slice(state.table.presence.keys_from(start)),
+        ];
+        let last = slices.iter().filter_map(|keys| keys.get(SLICE - 1)).min().cloned();
+        let keys: BTreeSet<Key> = slices.into_iter().flatten().collect();
+        for key in keys.iter().take_while(|key| last.as_ref().is_none_or(|last| *key <= last)) {
+            if !key.as_str().starts_with(RESERVED_PREFIX) {
+                self.add(state, store, key);
+            }
+        }
+        self.last_key = last;
+        self.last_key.is_some()
+    }
+
+    fn slice(&self, keys: impl Iterator<Item = Key>) -> Vec<Key> {
+        let keys = keys.take_while(|key| key.as_str().starts_with(&self.prefix));
+        keys.filter(|key| Some(key) != self.last_key.as_ref()).take(SLICE).collect()
+    }
+
+    /// Returns the plan, unless the node does not know the state at the target time.
+    pub(super) fn finish(mut self, state: &State) -> Result<Plan, HistoryError> {
+        if let Some((key, until)) = state.table.evicted.latest_under(&self.prefix) {
+            self.obstacles.add(Instant::ZERO..until, || Cause::Evicted(key.to_owned()));
+        }
+        // Lags come last, so that a refusal suggests `force` only if that helps.
+        if !self.is_forced {
+            for lag in state.table.lags.iter().filter(|lag| lag.affects(&self.prefix)) {
+                self.obstacles.add(lag.since..lag.until, || Cause::Behind(lag.writer.clone()));
+            }
+        }
+        self.obstacles.check(&state.coverage, self.to_us)?;
+        Ok(self.plan)
+    }
+
+    fn add(&mut self, state: &State, store: &Store, key: &Key) {
+        let mut current = Current::Absent;
+        for reading in store.get(key) {
+            current = match reading {
+                Reading::Register { expires: None, .. } => Current::Value,
+                Reading::Register { .. } => Current::Ttl,
+                other => return self.plan.skip(key, unrecorded_reason(other.kind())),
+            };
+        }
+        let list = state.table.get(key.as_str());
+        if let Some(list) = list {
+            self.add_obstacles(state, list, current);
+        }
+        let Some(target) = self.target else { return };
+        if list.is_some_and(|list| target < list.removed.purged_until) {
+            return self.plan.skip(key, "purged");
+        }
+        let change = list.and_then(|list| Some((list, list.first_change_after(target)?)));
+        match change {
+            Some((list, (position, Undo::Value(id)))) => self.restore_value(state, store, list, position, id),
+            None if current == Current::Value => {}
+            _ => match state.table.presence.ended_after(key.as_str(), target) {
+                _ if current == Current::Ttl => self.plan.skip(key, unrecorded_reason(Kind::Register)),
+                Some(kind) => self.plan.skip(key, unrecorded_reason(kind)),
+                None => {
+                    let delete = change.and_then(|(list, (position, _))| delete_before(list, position));
+                    self.plan.restore(store, key, None, delete);
+                }
+            },
+        }
+    }
+
+    /// Restores the value `id`, which reads returned until the version at `position` arrived.
+    fn restore_value(&mut self, state: &State, store: &Store, list: &List, position: usize, id: u64) {
+        let key = &list.key;
+        let (live, winner) = store.register_writes(key);
+        if let Some(write) = live.iter().find(|write| write.id == id) {
+            if winner != Some(id) && state.is_covered(key.as_str(), write) {
+                return self.plan.skip(key, "purged");
+            }
+            return self.plan.restore(store, key, write.value, Some(id));
+        }
+        match list.find(id).and_then(|version| version.value.as_ref()) {
+            Some(value) => self.plan.restore(store, key, Some(value), Some(id)),
+            None => {
+                let until = list.versions()[position].needed_until();
+                self.obstacles.add(Instant::ZERO..until, || Cause::Evicted(key.to_string()));
+            }
+        }
+    }
+
+    /// Adds the times for which `list` does not show the state of its key. They do not depend on the target.
+    fn add_obstacles(&mut self, state: &State, list: &List, current: Current) {
+        let key = &list.key;
+        // For earlier times, the key is skipped.
+        let start = list.removed.purged_until;
+        let evicted = || Cause::Evicted(key.to_string());
+        self.obstacles.add(start..list.removed.evicted_until, evicted);
+        let presence_evicted_until = state.table.presence.evicted.until_for_key(key.as_str());
+        let mut last_change = start;
+        for version in list.versions() {
+            let Some(arrival) = version.arrival else { continue };
+            if arrival.undo == Undo::Absent && current == Current::Value {
+                // The key may have had a value without a history, in which case it must not be deleted.
+                self.obstacles.add(last_change..arrival.at.min(presence_evicted_until), evicted);
+            }
+            if arrival.undo != Undo::Unchanged {
+                last_change = last_change.max(arrival.at);
+            }
+        }
+    }
+}
+
+/// The register that a key has now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Current {
+    Absent,
+    Value,
+    Ttl,
+}
+
+/// Returns the ID of the delete that last changed reads before the version at `position`.
+fn delete_before(list: &List, position: usize) -> Option<u64> {
+    let mut earlier = list.versions().range(..position);
+    let last =
+        earlier.rfind(|version| version.arrival.is_some_and(|arrival| arrival.undo != Undo::Unchanged))?;
+    (last.content == Content::Delete).then_some(last.id)
+}
+
+/// Returns the reason with which a plan lists a value that has no history.
+fn unrecorded_reason(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Register => "ttl",
+        Kind::Counter => "counter",
+        Kind::MultiValue => "multi-value",
+        Kind::Set => "set",
+    }
+}

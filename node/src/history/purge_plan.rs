@@ -1,0 +1,132 @@
+//! Plans and applies a purge: the time of its mark, and the values that it deletes from the store.
+
+use super::list::List;
+use super::purge::{Marks, Subject};
+use super::recorder::{History, delete_losers};
+use super::state::State;
+use super::table::KeyHash;
+use rumormill_core::store::{Key, RESERVED_PREFIX, Value, WriteError};
+use rumormill_core::{Engine, Instant, Store};
+
+/// Maximum number of keys that one call to the driver examines.
+const SLICE: usize = 1_000;
+
+/// The values of one key that have lost a conflict.
+#[derive(Debug)]
+struct Losers {
+    key: Key,
+    ids: Vec<u64>,
+}
+
+/// The effect of a purge on this node.
+#[derive(Debug)]
+pub(super) struct Purged {
+    /// Number of removed versions.
+    pub(super) versions: u64,
+    /// Number of keys that still have a value.
+    pub(super) values: u64,
+    /// The number of removals that a rewrite of the file must include.
+    pub(super) removals: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct PurgePlanner {
+    /// The key or the prefix.
+    name: String,
+    is_prefix: bool,
+    /// The last key that has been examined.
+    last_key: Option<Key>,
+    /// The latest timestamp of the examined writes. Their clocks may be ahead of this node's, and a node that has no
+    /// note on a write compares its timestamp with the mark.
+    latest_us: u64,
+    /// Number of examined keys that have a value.
+    values: u64,
+    losers: Vec<Losers>,
+}
+
+impl PurgePlanner {
+    pub(super) fn for_key(key: &Key) -> Self {
+        Self { is_prefix: false, ..Self::for_prefix(key.as_str()) }
+    }
+
+    pub(super) fn for_prefix(prefix: &str) -> Self {
+        let name = prefix.to_owned();
+        Self { name, is_prefix: true, last_key: None, latest_us: 0, values: 0, losers: Vec::new() }
+    }
+
+    fn includes(&self, key: &Key) -> bool {
+        if self.is_prefix { key.as_str().starts_with(&self.name) } else { key.as_str() == self.name }
+    }
+
+    /// Examines the next slice of the store's keys. Returns `true` if keys remain.
+    pub(super) fn advance(&mut self, store: &Store) -> bool {
+        let start = self.last_key.as_ref().map_or(self.name.as_str(), Key::as_str);
+        let keys = store.iter_from(start).map(|entry| entry.key).take_while(|key| self.includes(key));
+        let mut keys: Vec<Key> = keys.filter(|key| Some(key) != self.last_key.as_ref()).take(SLICE).collect();
+        self.last_key = keys.get(SLICE - 1).cloned();
+        keys.dedup();
+        for key in keys.into_iter().filter(|key| !key.as_str().starts_with(RESERVED_PREFIX)) {
+            self.values += 1;
+            let (writes, winner) = store.register_writes(&key);
+            self.latest_us = writes.iter().map(|write| write.stamp_us).fold(self.latest_us, u64::max);
+            let losers = writes.iter().filter(|write| write.value.is_some() && Some(write.id) != winner);
+            let ids: Vec<u64> = losers.map(|write| write.id).collect();
+            if !ids.is_empty() {
+                self.losers.push(Losers { key, ids });
+            }
+        }
+        self.last_key.is_some()
+    }
+
+    /// Writes the mark, and deletes the values that have lost a conflict.
+    pub(super) fn apply(
+        self,
+        engine: &mut Engine<Store>,
+        history: Option<&History>,
+        now: Instant,
+    ) -> Result<Purged, WriteError> {
+        let purged_versions = || history.map_or(0, |history| history.lock().purged_versions);
+        let purged_before = purged_versions();
+        let store = engine.state();
+        let (key, value) =
+            self.mark(history.map(History::lock).as_deref(), store, store.unix(now).as_micros());
+        engine.set(&key, value, None, now)?;
+        for losers in &self.losers {
+            delete_losers(engine, &losers.key, &losers.ids, now);
+        }
+        let removals = history.map_or(0, |history| history.lock().journal.removals);
+        Ok(Purged { versions: purged_versions() - purged_before, values: self.values, removals })
+    }
+
+    /// Returns the key and the value of the mark. `state` is `None` if the history is disabled.
+    fn mark(&self, state: Option<&State>, store: &Store, now_us: u64) -> (Key, Value) {
+        let mut until_us = now_us.max(self.latest_us);
+        let earlier_us = match state {
+            Some(state) => {
+                let keys = state.table.keys_under(&self.name).take_while(|key| self.includes(key));
+                let lists = keys.filter_map(|key| state.table.get(key.as_str()));
+                until_us = lists.map(mark_needed_us).fold(until_us, u64::max);
+                self.earlier_mark_us(&state.marks)
+            }
+            None => self.earlier_mark_us(&Marks::of(store)),
+        };
+        until_us = until_us.max(earlier_us.saturating_add(1));
+        if self.is_prefix {
+            Subject::Prefix(self.name.clone()).mark(until_us)
+        } else {
+            Subject::Key(KeyHash::of(&self.name)).mark(until_us)
+        }
+    }
+
+    /// Returns the latest mark that a writer of the purged keys can have known.
+    fn earlier_mark_us(&self, marks: &Marks) -> u64 {
+        if self.is_prefix { marks.latest_us } else { marks.until_us(&self.name) }
+    }
+}
+
+/// Returns the earliest mark that covers all versions in `list`, on this node and on nodes of 0.2.0.
+fn mark_needed_us(list: &List) -> u64 {
+    let needed =
+        list.versions().iter().map(|version| version.at_us.max(version.known_purge_us.saturating_add(1)));
+    needed.max().unwrap_or(0)
+}
