@@ -9,6 +9,7 @@ use super::delta::{Delta, Question, Rumor};
 use super::entry_key::Place;
 use super::read;
 use super::runs::Runs;
+use super::sync_request::FIRST;
 use super::value::Value;
 use super::write::{Content, Dot, NEVER, Siblings, Write};
 use super::{Store, VisibleValue};
@@ -390,7 +391,7 @@ impl Store {
                 }
             }
         }
-        let starts_repair = question.is_some_and(|question| question.start.is_empty());
+        let starts_repair = question.is_some_and(|question| *question.start <= *FIRST);
         recorder.notes(&SentDelta { delta, listing, is_missing: &is_missing, first_missing, starts_repair })
     }
 }

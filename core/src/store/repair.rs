@@ -349,6 +349,9 @@ impl Store {
             self.report_listing(range);
         }
         drop(known);
+        if only.is_none() {
+            self.see_passed();
+        }
         let delivered: Map<u32, Runs> = by_writer(delivered).into_iter().collect();
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {
             self.report_skipped(*id, seen, delivered.get(id), range);
@@ -364,7 +367,6 @@ impl Store {
             // range is therefore not fully repaired, and the cursor must not advance.
             return;
         }
-        self.see_passed();
         if self.doubt.is_open() {
             self.settle(page.doubts_ends, end.is_none(), &mut merged.changes);
         }

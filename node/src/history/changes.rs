@@ -2,7 +2,7 @@
 
 use super::list::RECENT_MAX;
 use super::notes::{Delete, Note};
-use super::purge::assumed_mark_us;
+use super::purge::{assumed_mark_us, unrecorded_mark_us};
 use super::record::Record;
 use super::state::State;
 use super::version::{Arrival, Author, Content, Previous, Undo, Version, is_plain};
@@ -93,7 +93,7 @@ impl<'a> KeyRecorder<'a> {
         if self.replaced_us.is_some() && change.after.is_none() && change.added().next().is_none() {
             added.push(self.inferred_delete(change));
         }
-        if added.is_empty() && undo != Undo::Unchanged && self.state.coverage.has_recorded() {
+        if added.is_empty() && undo != Undo::Unchanged && !self.state.is_copying() {
             added.push(self.anonymous(0, Content::Marker));
         }
         let winner = added.iter().position(|version| Some(version.id) == change.after);
@@ -131,7 +131,7 @@ impl<'a> KeyRecorder<'a> {
             None => {
                 let author =
                     self.state.table.intern(Author { writer: Some(write.writer.clone()), token: None });
-                let known_purge_us = assumed_mark_us(write.stamp_us, self.until_us);
+                let known_purge_us = unrecorded_mark_us(write, self.until_us);
                 Version { known_purge_us, ..Version::new(write, author) }
             }
         };
@@ -151,7 +151,10 @@ impl<'a> KeyRecorder<'a> {
         if !self.is_needed(change, write, note.as_ref()) {
             return None;
         }
-        let Note { token, previous, known_purge_us } = note.unwrap_or_default();
+        let Note { token, previous, mut known_purge_us } = note.unwrap_or_default();
+        if known_purge_us.is_none() && is_plain(write) && self.state.received.has_ages {
+            known_purge_us = Some(unrecorded_mark_us(write, self.until_us));
+        }
         let previous = if may_skip(change) { previous } else { self.direct_predecessor(change) };
         let has_gap = may_skip(change) && self.has_gap(change, write, previous);
         let stamp_us = if write.stamp_us == 0 { self.now_us } else { write.stamp_us };
@@ -184,11 +187,12 @@ impl<'a> KeyRecorder<'a> {
         note: Option<&Note>,
     ) -> bool {
         let is_copy = change.source == ChangeSource::Repair && change.before.is_none();
-        if is_copy && !self.state.coverage.has_recorded() {
+        if is_copy && self.state.is_copying() {
             // The first sync does not change keys. A record is useful only for the token's name, or if the timestamp
-            // would hide the write from a purge.
+            // would give the wrong order of the write and a purge.
             let is_named = note.and_then(|note| note.token.as_ref()).is_some_and(|name| !name.is_empty());
-            return is_named || (is_plain(write) && write.stamp_us > self.now_us);
+            let follows_purge = note.is_some_and(|note| note.known_purge_us > Some(0));
+            return is_named || (is_plain(write) && (follows_purge || write.stamp_us > self.now_us));
         }
         if is_plain(write) || self.replaced_us.is_some() {
             return true;

@@ -116,14 +116,17 @@ impl Coverage {
         self.begin(now, offset_us, self.current.is_recorded);
     }
 
-    /// Starts a recorded period at the latest time.
-    pub(super) fn start_recording(&mut self) {
-        let now = self.now();
-        if !self.has_recorded() {
-            self.deletes_since = self.deletes_since.max(now);
+    /// Starts a recorded period, either at the latest time or at the start of the current period.
+    pub(super) fn start_recording(&mut self, includes_startup: bool) {
+        if !includes_startup {
+            let now = self.now();
+            self.earlier.push(Period { end: now, ..self.current });
+            self.begin(now, self.current.offset_us, false);
         }
-        self.earlier.push(Period { end: now, ..self.current });
-        self.begin(now, self.current.offset_us, true);
+        if !self.has_recorded() {
+            self.deletes_since = self.deletes_since.max(self.current.start);
+        }
+        self.current.is_recorded = true;
     }
 
     fn begin(&mut self, now: Instant, offset_us: i64, is_recorded: bool) {

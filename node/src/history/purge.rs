@@ -20,6 +20,9 @@ const KEY_MARKS: &str = "rumormill:purged:";
 /// Prefix of the marks of prefixes. Their value is a [`PrefixMark`].
 const PREFIX_MARKS: &str = "rumormill:purged-prefix:";
 
+/// The error of a clock that a purge allows for if the record of a write is lost. One day covers any time zone.
+const CLOCK_ERROR_MAX_US: u64 = 24 * 3_600 * 1_000_000;
+
 #[derive(Deserialize)]
 struct PrefixMark {
     prefix: String,
@@ -109,4 +112,11 @@ impl Marks {
 /// latest mark of the key, and `at_us` the write's timestamp.
 pub(super) fn assumed_mark_us(at_us: u64, until_us: u64) -> u64 {
     if at_us > until_us { until_us } else { 0 }
+}
+
+/// Like [`assumed_mark_us`], for a write of which this node or its sender has no record. Values with a TTL never have
+/// one, so their timestamps are trusted.
+pub(super) fn unrecorded_mark_us(write: &RegisterWrite<'_>, until_us: u64) -> u64 {
+    let clock_error_us = if write.expires { 0 } else { CLOCK_ERROR_MAX_US };
+    assumed_mark_us(write.stamp_us.saturating_sub(clock_error_us), until_us)
 }

@@ -33,6 +33,7 @@ pub(super) fn on_receipt(state: &mut State, receipt: &Receipt<'_>) {
     if source == ChangeSource::Local {
         return add_sample(state, writer_hash, Sample { sequence, at: now });
     }
+    state.has_repaired |= source == ChangeSource::Repair;
     let stamp = (receipt.stamp_us > 0).then(|| state.coverage.time_of_reading(receipt.stamp_us).min(now));
     // Browser clients, older releases and nodes without a history send no ages.
     if !state.received.has_ages && (stamp.is_some() || source == ChangeSource::Rumor) {
@@ -40,7 +41,7 @@ pub(super) fn on_receipt(state: &mut State, receipt: &Receipt<'_>) {
     }
     let since = after(state.table.ages.made(writer_hash, sequence, stamp) + IN_TRANSIT_MAX);
     let key = receipt.key.unwrap_or_default();
-    if since >= now || key.starts_with(RESERVED_PREFIX) || !state.coverage.has_recorded() {
+    if since >= now || key.starts_with(RESERVED_PREFIX) || state.is_copying() {
         return;
     }
     let lag = Lag { since, until: now, writer: receipt.writer.node.clone(), prefix: key.to_owned() };

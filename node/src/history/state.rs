@@ -6,7 +6,7 @@ use super::frame::{Checkpoint, Frame};
 use super::journal::{Batch, Journal};
 use super::notes::Received;
 use super::presence::Event;
-use super::purge::{Marks, Subject, assumed_mark_us};
+use super::purge::{Marks, Subject, unrecorded_mark_us};
 use super::record::Record;
 use super::table::Table;
 use rumormill_core::hash::part;
@@ -47,6 +47,8 @@ pub(super) struct State {
     pub(super) evicted_keys: u64,
     /// Whether the next batch must include the coverage.
     pub(super) is_coverage_unsaved: bool,
+    /// Whether repair has delivered a write since the node started. If not, the store was complete from the start.
+    pub(super) has_repaired: bool,
     next_expiry: Instant,
 }
 
@@ -66,14 +68,20 @@ impl State {
             purged_versions: 0,
             evicted_keys: 0,
             is_coverage_unsaved: false,
+            has_repaired: false,
             next_expiry: Instant::ZERO,
         }
     }
 
     /// Starts a period that rollbacks can target. The store must be complete.
     pub(super) fn start_recording(&mut self) {
-        self.coverage.start_recording();
+        self.coverage.start_recording(!self.has_repaired);
         self.is_coverage_unsaved = true;
+    }
+
+    /// Returns `true` during a first sync before which nothing was recorded. No rollback needs to undo its changes.
+    pub(super) fn is_copying(&self) -> bool {
+        self.has_repaired && !self.coverage.has_recorded()
     }
 
     /// Applies a new record, and queues it for the file.
@@ -114,7 +122,7 @@ impl State {
     pub(super) fn on_presence(&mut self, key: &str, kind: Kind, is_start: bool, wall_us: u64) {
         self.store_hash ^= presence_hash(key, kind);
         let at = self.advance_to_reading(wall_us);
-        if self.coverage.has_recorded() && !key.starts_with(RESERVED_PREFIX) {
+        if !self.is_copying() && !key.starts_with(RESERVED_PREFIX) {
             self.record(key, Record::Presence(Event { at, kind, is_start }));
             self.enforce_limit();
         }
@@ -150,7 +158,7 @@ impl State {
         }
         let known_purge_us = match self.table.get(key).and_then(|list| list.find(write.id)) {
             Some(version) => version.known_purge_us,
-            None => assumed_mark_us(write.stamp_us, until_us),
+            None => unrecorded_mark_us(write, until_us),
         };
         known_purge_us < until_us
     }

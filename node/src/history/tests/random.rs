@@ -351,6 +351,22 @@ fn accepted_rollbacks_restore_what_the_node_returned() {
 }
 
 #[test]
+fn seeds_that_reach_rare_cases_pass() {
+    let purged_change_before_a_key_rollback = [292, 554];
+    let purge_with_a_lost_record_and_a_wrong_clock = [2_776, 7_165];
+    let unconfirmed_ttl_after_a_restart = [8_251];
+    for seeds in [
+        &purged_change_before_a_key_rollback[..],
+        &purge_with_a_lost_record_and_a_wrong_clock,
+        &unconfirmed_ttl_after_a_restart,
+    ] {
+        for seed in seeds {
+            Run::new(*seed, true).run();
+        }
+    }
+}
+
+#[test]
 fn run_depends_only_on_its_seed() {
     for seed in 2..8 {
         assert_eq!(Run::new(seed, false).run(), Run::new(seed, false).run(), "seed {seed}");

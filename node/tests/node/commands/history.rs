@@ -157,8 +157,11 @@ fn rollback_of_all_keys_restores_an_emptied_store() {
 #[test]
 fn listed_time_of_a_remote_write_restores_that_write() {
     let node = Fixture::new("rollback-listed", "");
+    // A rollback waits for the first sync, before which no time is usable.
+    node.run("rumormill rollback --all --to 0s");
     let peer = node.peer("rollback-listed-peer", "");
-    peer.run("rumormill set app/a good --acks 1");
+    peer.run("rumormill set app/a good");
+    until("the write to arrive", || node.run("rumormill keys").contains("app/a").then_some(()));
     let time = node.run("rumormill history app/a | tail -n 1 | cut -d ' ' -f 1");
     node.run(&format!("rumormill set app/a bad; rumormill rollback --prefix app/ --yes --to {time}"));
     assert_eq!(node.run("rumormill get app/a"), "good\n");

@@ -9,8 +9,10 @@ use rumormill_core::rng::Rng;
 use rumormill_node::client::{Client, ClientError};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::sync::Mutex;
+use tokio::time::{interval, sleep};
 
 const KILLS: usize = 3;
 const KEYS: u64 = 20;
@@ -52,12 +54,14 @@ async fn check_kills(name: &str, peer: Option<&Process>) {
     let join = peer.map_or(Vec::new(), |peer| vec!["--join", &peer.url]);
     let start = || Process::start_with_data(name, &listen, &data, &join);
     let mut node = start();
-    let load = tokio::spawn(write_constantly(client(&peer.unwrap_or(&node).url)));
+    // Sampling pauses the writes, or a slow machine would never read the same values twice.
+    let turn = Arc::new(Mutex::new(()));
+    let load = tokio::spawn(write_constantly(client(&peer.unwrap_or(&node).url), turn.clone()));
     let mut rng = Rng::new(1);
     let mut runs = Vec::new();
     for _ in 0..kills {
         let span = Duration::from_millis(300 + rng.below(2_700));
-        runs.push(observe(&synced(&node).await, span).await);
+        runs.push(observe(&synced(&node).await, &turn, span).await);
         node.running.kill();
         sleep(Duration::from_millis(rng.below(1_000))).await;
         node = start();
@@ -91,12 +95,12 @@ async fn check_kills(name: &str, peer: Option<&Process>) {
 }
 
 /// Sets and deletes keys 100 times per second.
-async fn write_constantly(client: Client) {
+async fn write_constantly(client: Client, turn: Arc<Mutex<()>>) {
     let mut rng = Rng::new(2);
     let mut ticks = interval(Duration::from_millis(10));
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     for number in 0..u64::MAX {
         ticks.tick().await;
+        let _turn = turn.lock().await;
         let path = format!("keys/app/{}", number % KEYS);
         // The requests fail while the node is down.
         let _: Result<Value, _> = match rng.below(4) {
@@ -114,10 +118,12 @@ async fn synced(node: &Process) -> Client {
 }
 
 /// Takes samples for at least `span`, and until the first one has been committed.
-async fn observe(client: &Client, span: Duration) -> Run {
+async fn observe(client: &Client, turn: &Mutex<()>, span: Duration) -> Run {
     let end = Instant::now() + span;
     let mut samples: Vec<Sample> = Vec::new();
     loop {
+        sleep(Duration::from_millis(50)).await;
+        let _turn = turn.lock().await;
         let before = values(client).await;
         let status = status(client).await;
         let is_committed = samples.first().is_some_and(|first| commits(&status) >= first.commits + 2);
@@ -131,7 +137,6 @@ async fn observe(client: &Client, span: Duration) -> Run {
                 values: before,
                 commits: commits(&status),
             });
-            sleep(Duration::from_millis(30)).await;
         }
     }
 }

@@ -39,6 +39,8 @@ fn offer(command: &[&str], offered: &mut BTreeSet<String>) {
         }
     }
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).expect("help shows the usage");
+    // A further alternative in a required group is not a new requirement.
+    let usage = usage.replace("<KEY|--prefix <PREFIX>|--all>", "<KEY|--prefix <PREFIX>>");
     for needed in usage.split(' ').filter(|word| word.starts_with(['<', '-'])) {
         offered.insert(format!("{name}: {needed} needed"));
     }

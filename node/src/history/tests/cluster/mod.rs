@@ -82,6 +82,7 @@ impl Cluster {
         self.machines[node].start(&seeds, release, self.now);
         self.network.on_start(node);
         self.truth.on_start(node, self.machines[node].wall_offset_us, self.now);
+        self.truth.observe_reads(node, self.machines[node].store(), self.now);
         self.command(node, |_, _| ());
     }
 
