@@ -15,6 +15,9 @@ pub(super) fn on_change(state: &mut State, change: &RegisterChange<'_>) {
         state.store_hash ^= write.id;
     }
     if change.key.starts_with(RESERVED_PREFIX) {
+        for write in change.removed() {
+            state.marks.remove(change.key, &write);
+        }
         for write in change.added() {
             if let Some(subject) = state.marks.add(change.key, &write) {
                 state.on_mark(&subject);

@@ -51,15 +51,34 @@ impl Subject {
     }
 }
 
-/// The time of the latest mark of each key and prefix, in microseconds since the Unix epoch.
+/// A summary of some marks.
+#[derive(Debug, Clone, Copy, Default)]
+struct Combined {
+    /// The latest of their times, in microseconds since the Unix epoch.
+    latest_us: u64,
+    /// Number of marks in the store. Concurrent purges of one subject leave several.
+    count: u64,
+}
+
+impl Combined {
+    fn merge(self, other: Self) -> Self {
+        Self { latest_us: self.latest_us.max(other.latest_us), count: self.count + other.count }
+    }
+
+    /// Returns the combined time. Every mark raises it, even if a concurrent mark came from a clock that is ahead.
+    fn until_us(self) -> u64 {
+        self.latest_us.saturating_add(self.count.saturating_sub(1))
+    }
+}
+
+/// The marks in a store.
 #[derive(Debug, Default)]
 pub(super) struct Marks {
-    keys: HashMap<KeyHash, u64>,
-    prefixes: HashMap<String, u64>,
+    keys: HashMap<KeyHash, Combined>,
+    prefixes: HashMap<String, Combined>,
     /// The lengths of the keys of `prefixes`.
     prefix_lengths: BTreeSet<usize>,
-    /// The time of the latest of all marks.
-    pub(super) latest_us: u64,
+    all: Combined,
 }
 
 impl Marks {
@@ -78,34 +97,58 @@ impl Marks {
 
     /// Adds a write to `key` if it is a mark, and returns its subject.
     pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> Option<Subject> {
-        let Some(Value::Json(text)) = write.value else { return None };
-        if let Some(hash) = key.strip_prefix(KEY_MARKS) {
-            let hash = KeyHash(u128::from_str_radix(hash, 16).ok()?);
-            let until_us: u64 = text.parse().ok()?;
-            let known_us = self.keys.entry(hash).or_default();
-            *known_us = until_us.max(*known_us);
-            self.latest_us = self.latest_us.max(until_us);
-            return Some(Subject::Key(hash));
-        }
-        if !key.starts_with(PREFIX_MARKS) {
-            return None;
-        }
-        let PrefixMark { prefix, until_us } = serde_json::from_str(text).ok()?;
-        let known_us = self.prefixes.entry(prefix.clone()).or_default();
-        *known_us = until_us.max(*known_us);
-        self.prefix_lengths.insert(prefix.len());
-        self.latest_us = self.latest_us.max(until_us);
-        Some(Subject::Prefix(prefix))
+        let (subject, latest_us) = parse(key, write)?;
+        let mark = Combined { latest_us, count: 1 };
+        self.update(&subject, |combined| *combined = combined.merge(mark));
+        Some(subject)
     }
 
-    /// Returns the time of the latest mark that applies to `key`, or 0 if there is none.
+    /// Removes a superseded write to `key` if it is a mark.
+    pub(super) fn remove(&mut self, key: &str, write: &RegisterWrite<'_>) {
+        if let Some((subject, _)) = parse(key, write) {
+            self.update(&subject, |combined| combined.count = combined.count.saturating_sub(1));
+        }
+    }
+
+    fn update(&mut self, subject: &Subject, change: impl Fn(&mut Combined)) {
+        change(&mut self.all);
+        match subject {
+            Subject::Key(hash) => change(self.keys.entry(*hash).or_default()),
+            Subject::Prefix(prefix) => {
+                self.prefix_lengths.insert(prefix.len());
+                change(self.prefixes.entry(prefix.clone()).or_default());
+            }
+        }
+    }
+
+    /// Returns the combined time of the marks that apply to `key`, or 0 if there is none.
     pub(super) fn until_us(&self, key: &str) -> u64 {
-        if self.latest_us == 0 {
+        if self.all.latest_us == 0 {
             return 0;
         }
         let prefixes = self.prefix_lengths.iter().filter_map(|len| self.prefixes.get(key.get(..*len)?));
-        prefixes.chain(self.keys.get(&KeyHash::of(key))).copied().max().unwrap_or(0)
+        let marks = prefixes.chain(self.keys.get(&KeyHash::of(key)));
+        marks.copied().fold(Combined::default(), Combined::merge).until_us()
     }
+
+    /// Returns an upper bound on [`until_us`](Self::until_us) for all keys.
+    pub(super) fn until_us_max(&self) -> u64 {
+        self.all.until_us()
+    }
+}
+
+/// Returns the subject and the time of a write to `key`, if it is a mark.
+fn parse(key: &str, write: &RegisterWrite<'_>) -> Option<(Subject, u64)> {
+    let Some(Value::Json(text)) = write.value else { return None };
+    if let Some(hash) = key.strip_prefix(KEY_MARKS) {
+        let hash = KeyHash(u128::from_str_radix(hash, 16).ok()?);
+        return Some((Subject::Key(hash), text.parse().ok()?));
+    }
+    if !key.starts_with(PREFIX_MARKS) {
+        return None;
+    }
+    let PrefixMark { prefix, until_us } = serde_json::from_str(text).ok()?;
+    Some((Subject::Prefix(prefix), until_us))
 }
 
 /// Returns the mark that the writer is assumed to have known, for a write that carries none. `until_us` is the

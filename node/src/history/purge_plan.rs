@@ -120,7 +120,7 @@ impl PurgePlanner {
 
     /// Returns the latest mark that a writer of the purged keys can have known.
     fn earlier_mark_us(&self, marks: &Marks) -> u64 {
-        if self.is_prefix { marks.latest_us } else { marks.until_us(&self.name) }
+        if self.is_prefix { marks.until_us_max() } else { marks.until_us(&self.name) }
     }
 }
 

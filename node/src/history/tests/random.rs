@@ -352,17 +352,15 @@ fn accepted_rollbacks_restore_what_the_node_returned() {
 
 #[test]
 fn seeds_that_reach_rare_cases_pass() {
-    let purged_change_before_a_key_rollback = [292, 554];
-    let purge_with_a_lost_record_and_a_wrong_clock = [2_776, 7_165];
-    let unconfirmed_ttl_after_a_restart = [8_251];
-    for seeds in [
-        &purged_change_before_a_key_rollback[..],
-        &purge_with_a_lost_record_and_a_wrong_clock,
-        &unconfirmed_ttl_after_a_restart,
-    ] {
-        for seed in seeds {
-            Run::new(*seed, true).run();
-        }
+    let seeds = [
+        // A purged value was visible between the previous and the current value.
+        292, 554, // The record of a purged write was lost, and a clock was wrong.
+        2_776, 7_165, // The first repair after a restart also confirmed a TTL.
+        8_251, // Two purges were concurrent, and the clock of the first was ahead.
+        14_097,
+    ];
+    for seed in seeds {
+        Run::new(seed, true).run();
     }
 }
 
