@@ -8,12 +8,15 @@ use super::authorization::{Attributed, Permissions};
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
+use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::routes::Routes;
 use super::scoped::Redact;
 use super::server::Admission;
 use super::{cluster, peers, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};
+use crate::runtime::gate::Need;
 use crate::trust::{InvalidTokenId, Scope, TokenId};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -23,36 +26,41 @@ use axum::{Extension, Json};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::{
     CodeBody, CodeView, ExtendedIncidentList, ExtendedStatus, IncidentList, JoinBody, JoiningView,
-    MemberList, MinuteList, Problem, RevokeBody, StatusView, WatchEvent, exact,
+    MemberList, MinuteList, Problem, RevokeBody, Role, StatusView, WatchEvent, exact,
 };
 use rumormill_core::NodeId;
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new()
-        .routes(routes!(status))
-        .routes(routes!(members))
-        .routes(routes!(forget))
-        .routes(routes!(leave_member))
-        .merge(super::services::router())
-        .merge(super::prometheus::router())
-        .merge(keys::router())
-        .merge(super::history::router())
-        .routes(routes!(watch))
-        .merge(cluster::router())
-        .merge(config::router())
-        .routes(routes!(join))
-        .routes(routes!(leave))
-        .routes(routes!(super::readiness::accept_loss))
-        .merge(super::trace::router())
-        .routes(routes!(minutes))
-        .routes(routes!(incidents))
-        .routes(routes!(make_code))
-        .routes(routes!(revoke))
+pub(super) fn routes() -> Routes {
+    // A token must not be able to issue a login code, because the resulting session could outlive the token.
+    let key_holders =
+        Policy { clients: Clients::KeyHolders, scope: ScopeRule::Refused, sync: Need::Revocations };
+    Routes::new()
+        .api(routes!(status), Policy::new(Role::Read, ScopeRule::Filtered, Need::Nothing))
+        .api(routes!(members), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(leave_member), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .merge(super::services::routes())
+        .merge(super::prometheus::routes())
+        .merge(keys::routes())
+        .merge(super::history::routes())
+        .api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .merge(cluster::routes())
+        .merge(config::routes())
+        .api(routes!(join), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(leave), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(
+            routes!(super::readiness::accept_loss),
+            Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations),
+        )
+        .merge(super::trace::routes())
+        .api(routes!(minutes), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(incidents), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(make_code), key_holders)
+        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
 }
 
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {

@@ -2,7 +2,7 @@
 //!
 //! A node serves TLS and plain HTTP on one port, and distinguishes them by the first byte. TLS is for clients
 //! that have the cluster key, and plain HTTP is for local clients and health probes. This module
-//! authenticates requests by key, token or login code. `permissions` handles authorisation, and `origin` defines
+//! authenticates requests by key, token or login code. `authorization` handles authorisation, and `origin` defines
 //! the access rules for a cluster without a key.
 
 use super::authorization::Permissions;

@@ -1,38 +1,18 @@
-//! Authorisation: the role that each request requires, and the permissions of the client. Authentication is
-//! in `authentication`.
-//!
-//! API reads require the read role. API writes that are not listed here require the admin role. Unlisted
-//! paths outside the API serve only the dashboard's files and the health probes, and require no role.
-//!
-//! A token with a scope is also checked against the request's [`Reach`]. A route that is not listed in [`reach`]
-//! refuses such a token. The handlers of the listed routes filter their responses with `scoped`.
+//! Authorisation: checks a client's role and scope against the requirements of a request. Each route declares those in
+//! its `policy`. Authentication is in `authentication`.
 
+use super::policy::Clients;
 use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
-use crate::net::address::GOSSIP_PATH;
-use crate::net::address::OBSERVE_PATH;
 use crate::trust::{Credential, Scope};
-use axum::extract::{FromRequestParts, RawPathParams};
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode};
 use rumormill_api::exact::Command;
 use rumormill_api::{PeerQuery, Role};
 use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
-
-/// The permission that a request requires.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
-    /// None. Used for health probes and the dashboard's files.
-    Nothing,
-    /// At least the given role.
-    Role(Role),
-    /// The cluster key.
-    Key,
-    /// The cluster key, or the write role for a browser client, which may submit only its own writes.
-    Member,
-}
 
 /// The keys that a request can read or affect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,51 +23,6 @@ pub(crate) enum Reach<'a> {
     Key(&'a str),
     /// Any key, or state that all clients share. A scoped token is refused.
     Unlimited,
-}
-
-/// Returns the permission that a method and path require.
-fn need(method: &Method, path: &str) -> Need {
-    let reads = [Method::GET, Method::HEAD].contains(method);
-    let Some(route) = path.strip_prefix("/api/v1/") else {
-        return match path {
-            "/metrics" => Need::Role(Role::Metrics),
-            OBSERVE_PATH => Need::Role(Role::Read),
-            GOSSIP_PATH => Need::Member,
-            _ => Need::Nothing,
-        };
-    };
-    match route.split('/').next().unwrap_or_default() {
-        // A token must not be able to issue a login code, because the resulting session could outlive the
-        // token.
-        "codes" => Need::Key,
-        // The document is public and identical on all nodes.
-        "openapi.json" if reads => Need::Nothing,
-        // The history contains deleted values.
-        "history" => Need::Role(Role::Admin),
-        _ if reads => Need::Role(Role::Read),
-        "keys" | "counters" | "sets" | "services" => Need::Role(Role::Write),
-        _ => Need::Role(Role::Admin),
-    }
-}
-
-/// Returns the reach of a request. `key` is the route's decoded path parameter.
-fn reach<'a>(method: &Method, path: &str, key: Option<&'a str>) -> Reach<'a> {
-    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-    let Some(route) = path.strip_prefix("/api/v1/") else {
-        return if path == OBSERVE_PATH { Reach::Filtered } else { Reach::Unlimited };
-    };
-    match (method, &route.split('/').collect::<Vec<_>>()[..]) {
-        ("GET" | "PUT" | "DELETE", ["keys", _, ..]) | ("GET" | "POST", ["counters" | "sets", _, ..]) => {
-            key.map_or(Reach::Unlimited, Reach::Key)
-        }
-        ("GET", ["keys" | "watch" | "trace" | "status" | "minutes"] | ["trace", "facts"]) => Reach::Filtered,
-        // These routes return nothing about stored keys. The owners of a key depend only on the member list.
-        ("GET", ["members" | "services" | "incidents" | "config" | "dns"] | ["prometheus", "targets"])
-        | ("GET", ["watch", "cluster"] | ["owners", _, ..] | ["watch", "owners", _, ..] | ["seen", _, _]) => {
-            Reach::Filtered
-        }
-        _ => Reach::Unlimited,
-    }
 }
 
 /// The permissions of a client, and the credential that limits their lifetime.
@@ -112,7 +47,7 @@ pub(crate) struct Permissions {
 impl fmt::Debug for Permissions {
     /// Omits the token, which is a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Grant({:?})", self.role)
+        write!(f, "Permissions({:?})", self.role)
     }
 }
 
@@ -144,18 +79,6 @@ impl Permissions {
         self.name.as_deref()
     }
 
-    /// Checks that the client may make a request that has been routed.
-    pub(super) async fn check_request(&self, request: &mut Parts) -> Result<(), Failure> {
-        let need = need(&request.method, request.uri.path());
-        if !self.scope.is_limited() {
-            return self.check(need, Reach::Unlimited);
-        }
-        // The handler receives the same decoded parameter, so the two cannot disagree about the key.
-        let parameters = RawPathParams::from_request_parts(request, &()).await.ok();
-        let key = parameters.as_ref().and_then(|all| all.iter().next()).map(|(_, key)| key);
-        self.check(need, reach(&request.method, request.uri.path(), key))
-    }
-
     /// Checks that an observer may execute a command.
     pub(super) fn check_command(&self, command: &Command) -> Result<(), Failure> {
         let (role, reach) = match command {
@@ -168,12 +91,12 @@ impl Permissions {
             | Command::Increment { key, .. } => (Role::Write, Reach::Key(key)),
             Command::Configure { .. } => (Role::Admin, Reach::Unlimited),
         };
-        self.check(Need::Role(role), reach)
+        self.check(Clients::Role(role), reach)
     }
 
     /// Returns `true` if the client may join as a browser client. Members receive all keys.
     pub(super) fn can_join(&self) -> bool {
-        self.check(Need::Role(Role::Write), Reach::Unlimited).is_ok()
+        self.check(Clients::Role(Role::Write), Reach::Unlimited).is_ok()
     }
 
     /// Returns the prefixes to read for a listing or a watch of `prefix`. Fails if there are none, because an empty
@@ -188,16 +111,16 @@ impl Permissions {
     }
 
     /// Checks the client's role and scope. Every request on every port passes through this method.
-    pub(super) fn check(&self, need: Need, reach: Reach<'_>) -> Result<(), Failure> {
-        let needed = match need {
-            Need::Nothing => return Ok(()),
-            Need::Key | Need::Member if self.has_key => return Ok(()),
-            Need::Key => {
+    pub(super) fn check(&self, clients: Clients, reach: Reach<'_>) -> Result<(), Failure> {
+        let needed = match clients {
+            Clients::Any | Clients::Anonymous => return Ok(()),
+            Clients::KeyHolders | Clients::Members if self.has_key => return Ok(()),
+            Clients::KeyHolders => {
                 let detail = "this request requires the cluster key; pass its file with --key-file";
                 return Err(problem(StatusCode::FORBIDDEN, "no-key", "Cluster key required", detail));
             }
-            Need::Member => Role::Write,
-            Need::Role(needed) => needed,
+            Clients::Members => Role::Write,
+            Clients::Role(needed) => needed,
         };
         let Some(role) = self.role else {
             let detail = "this cluster has a key and requires authentication: run commands with --key-file, open the \

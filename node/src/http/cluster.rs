@@ -3,28 +3,35 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::Permissions;
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, Named, QueryString};
+use super::routes::Routes;
 use super::server::Admission;
 use super::sse;
 use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
 use axum::extract::State;
 use axum::response::Response;
 use axum::response::sse::Event;
 use axum::{Extension, Json};
 use futures_util::StreamExt;
-use rumormill_api::{Catalog, OwnerList};
+use rumormill_api::{Catalog, OwnerList, Role};
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
 use utoipa::IntoParams;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    let router = OpenApiRouter::new();
+pub(super) fn routes() -> Routes {
+    let routes = Routes::new();
     #[cfg(feature = "dns")]
-    let router = router.routes(routes!(super::dns::dns));
-    router.routes(routes!(owners)).routes(routes!(watch_owners)).routes(routes!(watch_cluster))
+    let routes =
+        routes.api(routes!(super::dns::dns), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations));
+    // The owners of a key depend only on the member list, so the key need not be in the scope.
+    routes
+        .api(routes!(owners), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+        .api(routes!(watch_owners), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+        .api(routes!(watch_cluster), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

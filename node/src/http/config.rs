@@ -2,12 +2,16 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Body, Failure, problem};
+use super::routes::Routes;
 use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
 use crate::tools::suggest::suggest;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use rumormill_api::Role;
 use rumormill_core::config::UnknownWord;
 use rumormill_core::{Mode, Strategy, Tuning};
 use serde_json::{Map, Value, json};
@@ -15,14 +19,15 @@ use std::str::FromStr;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{Object, Schema};
 use utoipa::{PartialSchema, ToSchema};
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 /// The name of the setting that contains the log filter.
 const LOG: &str = "log";
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new().routes(routes!(config, patch_config))
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .api(routes!(config), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(patch_config), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
 }
 
 /// Returns the settings that can change at run time.

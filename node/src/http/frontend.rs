@@ -3,9 +3,10 @@
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
 use super::authentication::{Authenticator, KeySource};
-use super::authorization;
-use super::origin::{self, Access, Refusal};
+use super::guard::{Guard, Obstacle};
+use super::origin::{Access, Refusal};
 use super::page;
+use super::policy::Clients;
 use super::problem::Failure;
 use super::server::{self, Admission};
 use crate::handle::NodeHandle;
@@ -60,39 +61,25 @@ impl Frontend {
         reach: Reach<'_>,
         need: Need,
     ) -> Result<Permissions, Rejection> {
-        // Read before the token is checked: a token that passes while the gate is closed must be checked again.
-        let is_syncing = !node.is_gate_open();
-        let mut permissions = self.authorize(node, request, role, reach).await?;
-        if is_syncing && need != Need::Nothing && (need != Need::Revocations || permissions.token.is_some()) {
-            node.pass_gate().await.map_err(Rejection::Unavailable)?;
-            permissions = self.authorize(node, request, role, reach).await?;
-        }
-        // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
-        if request.extensions.get::<Admission>().is_some_and(|admission| !admission.admit(true)) {
-            return Err(Rejection::Full);
-        }
-        Ok(permissions)
-    }
-
-    async fn authorize(
-        &self,
-        node: &NodeHandle,
-        request: &Parts,
-        role: Role,
-        reach: Reach<'_>,
-    ) -> Result<Permissions, Rejection> {
-        let caller =
-            self.authenticator.admit(&self.access, request, async || origin::nodes(node).await).await;
-        let caller = caller.map_err(|refusal| {
+        let guard = Guard { access: &self.access, authenticator: &self.authenticator, node: Some(node) };
+        let decision = guard.admit(request, Clients::Role(role), reach, need).await;
+        let decision = decision.map_err(|refusal| {
             self.access.log(&refusal, Some(node.id()));
             match refusal {
                 Refusal::Host => Rejection::Malformed(refusal.to_string()),
                 _ => Rejection::Denied(refusal.to_string()),
             }
         })?;
-        let allowed = caller.permissions.check(authorization::Need::Role(role), reach);
-        allowed.map_err(|failure| Rejection::Denied(failure.detail()))?;
-        Ok(caller.permissions)
+        let permissions = match decision.obstacle {
+            Some(Obstacle::Forbidden(failure)) => return Err(Rejection::Denied(failure.detail())),
+            Some(Obstacle::Unavailable(error)) => return Err(Rejection::Unavailable(error)),
+            None => decision.caller.permissions,
+        };
+        // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
+        if request.extensions.get::<Admission>().is_some_and(|admission| !admission.admit(true)) {
+            return Err(Rejection::Full);
+        }
+        Ok(permissions)
     }
 
     /// Serves `router` with up to `connections` admitted connections, until the node stops.

@@ -4,18 +4,20 @@
 //! configured, a node must present a certificate that the CA signed. A browser client must present a badge.
 
 use super::authentication::Authenticator;
+use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{Failure, problem};
+use super::routes::Routes;
 use super::upgrade::{close, upgrade};
 use crate::net::address::GOSSIP_PATH;
 use crate::net::link::socket_config;
 use crate::runtime::clock;
 use crate::runtime::driver::{Accepted, Acceptor};
+use crate::runtime::gate::Need;
 use crate::trust::tls::Binding;
-use axum::extract::{Request, State};
+use axum::Extension;
+use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use axum::response::Response;
-use axum::routing::get;
-use axum::{Extension, Router};
 use rumormill_core::{CloseCode, Codec};
 
 /// The subprotocols, in the order of [`Codec::ALL`].
@@ -25,12 +27,15 @@ const SUBPROTOCOLS: &[&str] = &["rumormill.v1", "rumormill.v1+json"];
 const NO_BADGE: &str =
     "a browser client needs a badge: offer the one from the first message of /observe as a subprotocol";
 
-pub(crate) fn router(acceptor: Acceptor) -> Router {
-    Router::new().route(GOSSIP_PATH, get(gossip)).with_state(acceptor)
+pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor) -> Routes<S> {
+    // Members receive all keys.
+    let policy = Policy { clients: Clients::Members, scope: ScopeRule::Refused, sync: Need::Revocations };
+    let handler = move |authenticator, request| gossip(acceptor, authenticator, request);
+    Routes::new().get(GOSSIP_PATH, handler, policy)
 }
 
 async fn gossip(
-    State(acceptor): State<Acceptor>,
+    acceptor: Acceptor,
     Extension(authenticator): Extension<Authenticator>,
     request: Request,
 ) -> Result<Response, Failure> {

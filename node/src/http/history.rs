@@ -3,18 +3,21 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::Attributed;
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::routes::Routes;
 use crate::handle::NodeHandle;
 use crate::history::HistoryError;
+use crate::runtime::gate::Need;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use rumormill_api::Role;
 use rumormill_api::history::{
     ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 /// Maximum value of the `limit` parameter.
@@ -23,12 +26,16 @@ const LIMIT_MAX: u32 = 1_000;
 /// Default value of the `limit` parameter.
 const LIMIT_DEFAULT: u32 = 100;
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new()
-        .routes(routes!(key_history, purge_history))
-        .routes(routes!(recent_changes, purge_prefix))
-        .routes(routes!(rollback_key))
-        .routes(routes!(rollback_prefix))
+pub(super) fn routes() -> Routes {
+    // Even reads require the admin role, because the history contains deleted values.
+    let policy = Policy::new(Role::Admin, ScopeRule::Refused, Need::Ready);
+    Routes::new()
+        .api(routes!(key_history), policy)
+        .api(routes!(purge_history), policy)
+        .api(routes!(recent_changes), policy)
+        .api(routes!(purge_prefix), policy)
+        .api(routes!(rollback_key), policy)
+        .api(routes!(rollback_prefix), policy)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

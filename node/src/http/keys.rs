@@ -5,10 +5,13 @@
 
 use super::authorization::{Attributed, Permissions};
 use super::condition::{ReadPreconditions, WritePrecondition, tagged};
+use super::policy::{Policy, ScopeRule};
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
+use super::routes::Routes;
 use super::{peers, scoped};
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
+use crate::runtime::gate::Need;
 use crate::write::{ChangeError, Checked, Condition};
 use axum::body::Body;
 use axum::extract::State;
@@ -19,15 +22,14 @@ use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::exact;
 use rumormill_api::http::KeyPage;
 use rumormill_api::{
-    CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, SeenView, SetBody, SetChange,
-    SetChanged, SetKind, SetView,
+    CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
+    SetChange, SetChanged, SetKind, SetView,
 };
 use rumormill_core::store::{Key, Value, WriteError};
 use rumormill_core::{Generation, Kind, NodeId};
 use serde::Deserialize;
 use std::time::Duration;
 use utoipa::IntoParams;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 /// Maximum value of the `limit` parameter when listing keys.
@@ -36,13 +38,17 @@ pub const PAGE_MAX: u32 = 10_000;
 /// Maximum value of the `acks` parameter. A write may need a link to each node that acknowledges it.
 const ACKS_MAX: u32 = 16;
 
-pub(crate) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new()
-        .routes(routes!(keys))
-        .routes(routes!(key, set_key, delete_key))
-        .routes(routes!(counter, increment))
-        .routes(routes!(set, change_set))
-        .routes(routes!(seen))
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(delete_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Ready))
+        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(seen), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

@@ -7,7 +7,9 @@
 use super::authentication::Authenticator;
 use super::authorization::Permissions;
 use super::keys::stored;
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, problem};
+use super::routes::Routes;
 use super::scoped::{self, Redact};
 use super::upgrade::{Socket, close, upgrade};
 use super::{peers, trace};
@@ -15,13 +17,13 @@ use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::net::address::{OBSERVE_PATH, is_loopback};
 use crate::observability::events::Subscription;
 use crate::runtime::convert;
+use crate::runtime::gate::Need;
 use crate::runtime::store_driver::status;
 use crate::write::{ChangeError, Checked, Condition};
+use axum::Extension;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use axum::routing::get;
-use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage, TimedRequest};
@@ -78,8 +80,8 @@ const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
 
 static SLOTS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(OBSERVERS_MAX)));
 
-pub(crate) fn router() -> Router<NodeHandle> {
-    Router::new().route(OBSERVE_PATH, get(observe))
+pub(super) fn routes() -> Routes {
+    Routes::new().get(OBSERVE_PATH, observe, Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
 }
 
 async fn observe(

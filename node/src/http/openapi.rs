@@ -15,9 +15,9 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::config::{self, Configuration};
-use crate::handle::NodeHandle;
-use axum::routing::get;
-use axum::{Json, Router};
+use super::policy::Policy;
+use super::routes::{API_BASE, Routes};
+use axum::Json;
 use rumormill_api::{
     EntryExtension, EntryView, IncidentExtension, IncidentView, Problem, ProblemExtension, SetBody,
     StatusExtension, StatusView,
@@ -25,10 +25,6 @@ use rumormill_api::{
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
 use utoipa::{OpenApi, ToSchema};
-use utoipa_axum::router::OpenApiRouter;
-
-/// The base path of the API.
-const BASE: &str = "/api/v1";
 
 #[derive(OpenApi)]
 #[openapi(
@@ -46,17 +42,16 @@ const BASE: &str = "/api/v1";
 )]
 struct Document;
 
-/// Mounts the routes under [`BASE`] and adds the route for the OpenAPI document. The document is generated
-/// per request, because it is rarely fetched and caching it would use memory in every node.
-pub(crate) fn described(routes: fn() -> OpenApiRouter<NodeHandle>) -> Router<NodeHandle> {
-    let parts =
-        move || OpenApiRouter::with_openapi(Document::openapi()).nest(BASE, routes()).split_for_parts();
+/// Returns the routes together with the route for their OpenAPI document. The document is generated per request,
+/// because it is rarely fetched and caching it would use memory in every node.
+pub(super) fn described(routes: fn() -> Routes) -> Routes {
     let serve = async move || {
-        let mut document = serde_json::to_value(parts().1).expect("the document always encodes");
+        let document = Document::openapi().merge_from(routes().into_openapi());
+        let mut document = serde_json::to_value(document).expect("the document always encodes");
         complete(&mut document);
         Json(document)
     };
-    parts().0.route(&format!("{BASE}/openapi.json"), get(serve))
+    routes().get(&format!("{API_BASE}/openapi.json"), serve, Policy::PUBLIC)
 }
 
 /// Adds the parts of the document that the route annotations omit.

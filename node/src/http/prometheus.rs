@@ -2,21 +2,23 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, QueryString};
+use super::routes::Routes;
 use crate::cluster::usable_instance;
 use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
 use axum::Json;
 use axum::extract::State;
-use rumormill_api::{Catalog, InstanceView};
+use rumormill_api::{Catalog, InstanceView, Role};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new().routes(routes!(prometheus_targets))
+pub(super) fn routes() -> Routes {
+    Routes::new().api(routes!(prometheus_targets), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

@@ -51,8 +51,9 @@ impl Room {
         };
         let mut inside = Router::new().route("/seat", get(seat));
         for (number, node) in nodes.iter().enumerate() {
-            // Requests here have no grant, so every client is treated as a browser client.
-            inside = inside.nest(&format!("/{number}"), gossip::router(node.0.acceptor.clone()));
+            // The secret path replaces the policy. Requests have no permissions, so each client is a browser client.
+            let (socket, _) = gossip::routes(node.0.acceptor.clone()).into_parts();
+            inside = inside.nest(&format!("/{number}"), socket);
         }
         let (files, name) = (first.0.page.clone().map_or(Page::BuiltIn, Page::Folder), status.node);
         let file = async move |request: Request| {

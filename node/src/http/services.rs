@@ -2,23 +2,28 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, no_such_service, problem};
+use super::routes::Routes;
 use crate::handle::NodeHandle;
 use crate::runtime::disk::FlushError;
+use crate::runtime::gate::Need;
 use crate::services::{InstanceError, PublishError};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rumormill_api::{InstanceBody, InstanceList, Problem};
+use rumormill_api::{InstanceBody, InstanceList, Problem, Role};
 use rumormill_core::Instance;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 /// Maximum number of instance IDs that an error message suggests.
 const SUGGESTED_MAX: usize = 8;
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new().routes(routes!(services, publish)).routes(routes!(withdraw))
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
 }
 
 /// Lists the service instances of all members, with their health.

@@ -3,21 +3,25 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authorization::Permissions;
+use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, QueryString};
+use super::routes::Routes;
 use super::scoped::Redact;
 use crate::handle::{NodeHandle, Stopped};
+use crate::runtime::gate::Need;
 use axum::extract::State;
 use axum::{Extension, Json};
-use rumormill_api::FactList;
+use rumormill_api::{FactList, Role};
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, TraceRecord};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(super) fn router() -> OpenApiRouter<NodeHandle> {
-    OpenApiRouter::new().routes(routes!(trace)).routes(routes!(facts))
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .api(routes!(trace), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(facts), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
 }
 
 /// The query parameters of the trace route.

@@ -395,3 +395,13 @@ async fn invalid_upgrade_gets_426_with_upgrade_headers() {
         assert_eq!(answer.headers["sec-websocket-version"], "13");
     }
 }
+
+#[tokio::test]
+async fn response_to_an_unknown_path_lists_every_route() {
+    let node = node("a").start().await.expect("the node starts");
+    let document = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
+    let response = request(&node, "GET", "/api/v1/nothing", &[], "").await;
+    for path in document["paths"].as_object().expect("paths").keys() {
+        check_problem(&response, 404, "no-such-route", path);
+    }
+}

@@ -94,6 +94,28 @@ async fn each_route_requires_its_documented_role() {
 }
 
 #[tokio::test]
+async fn request_without_a_handler_requires_the_role_of_similar_routes() {
+    let key = Key::random();
+    let node = start("a", &key).await;
+    for (method, path, needed, status) in [
+        ("GET", "/api/v1/nothing", Role::Read, 404),
+        ("POST", "/api/v1/nothing", Role::Admin, 404),
+        ("GET", "/api/v1/history/nothing", Role::Admin, 404),
+        ("GET", "/api/v1/join", Role::Read, 405),
+        ("POST", "/api/v1/keys/k", Role::Write, 405),
+        ("POST", "/api/v1/status", Role::Admin, 405),
+        ("PUT", "/metrics", Role::Metrics, 405),
+    ] {
+        assert_eq!(request(&node, method, path, &[], "").await.status, 401, "{method} {path}");
+        for role in Role::ALL {
+            let response = request_with(&node, &token(&key, role), method, path, "").await;
+            let expected = if role < needed { 403 } else { status };
+            assert_eq!(response.status, expected, "{role}: {method} {path}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn observer_role_applies_to_local_and_proxied_commands() {
     let key = Key::random();
     let nodes = cluster(2, |builder| builder.keys(key.clone())).await;

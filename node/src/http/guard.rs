@@ -1,0 +1,76 @@
+//! Decides whether a request is served. The native API and the Consul API both use [`Guard::admit`], and differ only
+//! in how they report a rejection.
+
+use super::authentication::{Authenticator, Caller};
+use super::authorization::Reach;
+use super::origin::{self, Access, Refusal};
+use super::policy::Clients;
+use super::problem::Failure;
+use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
+use crate::write::ChangeError;
+use axum::http::request::Parts;
+
+/// The access rules of a listener.
+pub(super) struct Guard<'a> {
+    pub(super) access: &'a Access,
+    pub(super) authenticator: &'a Authenticator,
+    /// `None` for a node that serves only gossip.
+    pub(super) node: Option<&'a NodeHandle>,
+}
+
+/// The decision about a request whose client has been identified.
+pub(super) struct Decision {
+    pub(super) caller: Caller,
+    /// `None` if the request is served.
+    pub(super) obstacle: Option<Obstacle>,
+}
+
+/// The reason that an identified client is not served.
+pub(super) enum Obstacle {
+    /// The client's role or scope is insufficient.
+    Forbidden(Failure),
+    /// The node is not ready, or has stopped.
+    Unavailable(ChangeError),
+}
+
+impl Guard<'_> {
+    /// Authenticates and authorises a request, and waits for the first sync as `sync` requires.
+    pub(super) async fn admit(
+        &self,
+        request: &Parts,
+        clients: Clients,
+        reach: Reach<'_>,
+        sync: Need,
+    ) -> Result<Decision, Refusal> {
+        // Read before the token is checked: a token that passes while the gate is closed must be checked again.
+        let syncing_node = self.node.filter(|node| !node.is_gate_open());
+        let mut caller = self.authenticate(request).await?;
+        if let Err(failure) = caller.permissions.check(clients, reach) {
+            return Ok(Decision { caller, obstacle: Some(Obstacle::Forbidden(failure)) });
+        }
+        // A token that was just issued for a login code cannot have been revoked.
+        let may_be_revoked = caller.permissions.token.is_some() && !caller.permissions.is_new;
+        let must_wait = match sync {
+            Need::Nothing => false,
+            Need::Revocations => may_be_revoked,
+            Need::Ready => true,
+        };
+        let mut obstacle = None;
+        if must_wait && let Some(node) = syncing_node {
+            obstacle = node.pass_gate().await.err().map(Obstacle::Unavailable);
+            if may_be_revoked {
+                caller = self.authenticate(request).await?;
+            }
+        }
+        Ok(Decision { caller, obstacle })
+    }
+
+    async fn authenticate(&self, request: &Parts) -> Result<Caller, Refusal> {
+        let addresses = async || match self.node {
+            Some(node) => origin::nodes(node).await,
+            None => Vec::new(),
+        };
+        self.authenticator.admit(self.access, request, addresses).await
+    }
+}

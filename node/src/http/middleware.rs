@@ -1,0 +1,254 @@
+//! The steps that apply to every request on the node's port: the route's policy, the connection limit, the request
+//! timeout, metrics, and the CORS and security headers.
+
+use super::authentication::Authenticator;
+use super::authorization::{Permissions, Reach};
+use super::guard::{Decision, Guard, Obstacle};
+use super::normalize::is_preflight;
+use super::origin::{Access, ClientKind, Refusal};
+use super::page;
+use super::policy::{Clients, Policy, ScopeRule};
+use super::problem::{Failure, full, problem};
+use super::requests::{Remote, Requests};
+use super::routes::RouteTable;
+use super::server::Admission;
+use crate::client;
+use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
+use crate::trust::KEY;
+use axum::body::{Body, HttpBody};
+use axum::extract::{FromRequestParts, RawPathParams, Request, State};
+use axum::http::request::Parts;
+use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt, stream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use tokio::time::timeout;
+
+/// Time limit from the start of a request until its response starts, including reading the request body. It
+/// must exceed the time that the slowest handlers wait for other nodes.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The response headers that cross-origin pages may read.
+const EXPOSED: HeaderValue = HeaderValue::from_static("etag, retry-after, rumormill-acks");
+
+/// How long a browser may cache a CORS preflight response, in seconds. Each request is still checked.
+const PREFLIGHT_AGE_S: HeaderValue = HeaderValue::from_static("600");
+
+/// The state that the requests of a listener share.
+#[derive(Debug)]
+pub(super) struct Middleware {
+    pub(super) routes: Arc<RouteTable>,
+    pub(super) access: Access,
+    pub(super) authenticator: Authenticator,
+    /// `None` for a node that serves only gossip.
+    pub(super) node: Option<NodeHandle>,
+    pub(super) requests: Requests,
+}
+
+/// Handles a request that has been routed.
+pub(super) async fn handle(State(state): State<Arc<Middleware>>, request: Request, next: Next) -> Response {
+    let started = Instant::now();
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let remote = request.extensions().get::<Remote>().map(|remote| remote.0);
+
+    let (mut head, body) = request.into_parts();
+    let policy = state.routes.policy(&head);
+    let decision = state.decide(&mut head, policy).await;
+    let request = Request::from_parts(head, body);
+    let mut response = match decision {
+        Ok(decision) => state.respond_to_caller(decision, request, next).await,
+        Err(refusal) => state.respond_to_refused(refusal, policy, request, next).await,
+    };
+    add_common_headers(&mut response);
+    state.requests.note(remote, &method, &uri, response.status(), started.elapsed());
+    response
+}
+
+impl Middleware {
+    async fn decide(&self, request: &mut Parts, policy: Policy) -> Result<Decision, Refusal> {
+        let key;
+        let reach = match policy.scope {
+            ScopeRule::Filtered => Reach::Filtered,
+            ScopeRule::Refused => Reach::Unlimited,
+            ScopeRule::PathKey => {
+                key = path_key(request).await;
+                key.as_deref().map_or(Reach::Unlimited, Reach::Key)
+            }
+        };
+        let sync = if is_preflight(&request.method, &request.headers) { Need::Nothing } else { policy.sync };
+        let guard =
+            Guard { access: &self.access, authenticator: &self.authenticator, node: self.node.as_ref() };
+        guard.admit(request, policy.clients, reach, sync).await
+    }
+
+    /// Responds to a client that has been identified.
+    async fn respond_to_caller(&self, decision: Decision, request: Request, next: Next) -> Response {
+        let Decision { caller, obstacle } = decision;
+        let is_browser = matches!(caller.client_kind, ClientKind::Page(_));
+        let mut response = if is_browser && is_preflight(request.method(), request.headers()) {
+            preflight(request.headers())
+        } else {
+            self.serve(caller.permissions, obstacle, request, next).await
+        };
+        if let Some(proof) = caller.proof {
+            response.headers_mut().insert(KEY, proof);
+        }
+        if let ClientKind::Page(origin) = caller.client_kind {
+            allow_origin(&mut response, origin);
+        }
+        response
+    }
+
+    /// Responds to a client whose credential, origin or host name was rejected.
+    async fn respond_to_refused(
+        &self,
+        refusal: Refusal,
+        policy: Policy,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        let origin = request.headers().get(header::ORIGIN).cloned();
+        let mut response = if policy.clients == Clients::Any {
+            self.serve(Permissions::NOTHING, None, request, next).await
+        } else {
+            self.access.log(&refusal, self.node.as_ref().map(NodeHandle::id));
+            self.reject(refusal.clone().into())
+        };
+        // A browser client may read why its credential was rejected.
+        if refusal.is_of_credential()
+            && let Some(origin) = origin
+        {
+            allow_origin(&mut response, origin);
+        }
+        response
+    }
+
+    /// Runs the route's handler, unless there is a reason to reject the request.
+    async fn serve(
+        &self,
+        permissions: Permissions,
+        obstacle: Option<Obstacle>,
+        request: Request,
+        next: Next,
+    ) -> Response {
+        if let Some(Obstacle::Forbidden(failure)) = obstacle {
+            return self.reject(failure);
+        }
+        if let Some(failure) = wrong_node(request.headers(), self.node.as_ref()) {
+            return self.reject(failure);
+        }
+        if let Some(Obstacle::Unavailable(error)) = obstacle {
+            return self.reject(error.into());
+        }
+        if permissions.credential.is_some() && !admit_connection(request.extensions(), permissions.has_key) {
+            return full();
+        }
+        let (mut head, body) = request.into_parts();
+        head.extensions.insert(permissions);
+        let (body, arrival) = arrival(body);
+        with_timeout(next.run(Request::from_parts(head, body)), &arrival).await
+    }
+
+    fn reject(&self, failure: Failure) -> Response {
+        failure.with_cluster(self.authenticator.cluster()).into_response()
+    }
+}
+
+/// Returns the route's path parameter. The handler receives the same decoded parameter, so the two cannot disagree
+/// about the key.
+async fn path_key(request: &mut Parts) -> Option<String> {
+    let parameters = RawPathParams::from_request_parts(request, &()).await.ok()?;
+    let (_, key) = parameters.iter().next()?;
+    Some(key.to_owned())
+}
+
+fn allow_origin(response: &mut Response, origin: HeaderValue) {
+    let headers = response.headers_mut();
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+}
+
+fn add_common_headers(response: &mut Response) {
+    let status = response.status();
+    let headers = response.headers_mut();
+    if status == StatusCode::UNAUTHORIZED {
+        headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"rumormill\""));
+    }
+    if status == StatusCode::UPGRADE_REQUIRED {
+        headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+        headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
+    }
+    // Responses reflect current state, so disable heuristic caching.
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
+    let server = HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
+    headers.insert(header::SERVER, server);
+    page::protect(headers);
+    headers.append(header::VARY, HeaderValue::from_static("origin"));
+}
+
+/// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
+fn admit_connection(extensions: &Extensions, has_key: bool) -> bool {
+    extensions.get::<Admission>().is_none_or(|admission| admission.admit(has_key))
+}
+
+/// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which
+/// clients may retry. Otherwise it is 504, because the operation may have taken effect.
+async fn with_timeout(answer: impl Future<Output = Response>, arrival: &AtomicBool) -> Response {
+    timeout(REQUEST_TIMEOUT, answer).await.unwrap_or_else(|_| {
+        let (status, what) = match arrival.load(Ordering::Relaxed) {
+            false => (StatusCode::REQUEST_TIMEOUT, "timed out receiving the request"),
+            true => (
+                StatusCode::GATEWAY_TIMEOUT,
+                "the request timed out but may still take effect; check before you retry",
+            ),
+        };
+        let detail = format!("{what} (more than {} s)", REQUEST_TIMEOUT.as_secs());
+        problem(status, "too-slow", "Request timed out", detail).into_response()
+    })
+}
+
+/// Wraps a request body, and returns a flag that is set once the body has been received completely.
+fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
+    let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
+    if body.is_end_stream() {
+        return (body, is_complete);
+    }
+    let noted = is_complete.clone();
+    let rest = stream::unfold(body.into_data_stream(), move |mut body| {
+        let noted = noted.clone();
+        async move {
+            let next = body.next().await;
+            noted.store(next.is_none() || body.is_end_stream(), Ordering::Relaxed);
+            next.map(|data| (data, body))
+        }
+    });
+    (Body::from_stream(rest), is_complete)
+}
+
+/// Returns an error if the request names another node, for example one that previously had this address.
+fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
+    let (meant, own) = (headers.get(client::NODE)?, node?.id());
+    let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
+    let is_other = meant.as_bytes() != own.as_str().as_bytes();
+    is_other.then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Misdirected request", detail))
+}
+
+/// Responds to a CORS preflight. An allowed origin may use any method and header.
+fn preflight(request: &HeaderMap) -> Response {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    for (asked, allowed) in [
+        (header::ACCESS_CONTROL_REQUEST_METHOD, header::ACCESS_CONTROL_ALLOW_METHODS),
+        (header::ACCESS_CONTROL_REQUEST_HEADERS, header::ACCESS_CONTROL_ALLOW_HEADERS),
+    ] {
+        if let Some(asked) = request.get(asked) {
+            response.headers_mut().insert(allowed, asked.clone());
+        }
+    }
+    response.headers_mut().insert(header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_AGE_S);
+    response
+}

@@ -1,0 +1,158 @@
+//! The declaration of routes. A route cannot be added without a [`Policy`].
+//!
+//! The router, the OpenAPI document, access control, the removal of trailing slashes and the list of routes in a 404
+//! response are all derived from these declarations.
+
+use super::policy::{Policy, ScopeRule};
+use crate::handle::NodeHandle;
+use crate::runtime::gate::Need;
+use axum::Router;
+use axum::extract::MatchedPath;
+use axum::handler::Handler;
+use axum::http::Method;
+use axum::http::request::Parts;
+use axum::routing::get;
+use rumormill_api::Role;
+use utoipa::openapi::{OpenApi, PathItem, Paths};
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
+
+/// The base path of the API.
+pub(super) const API_BASE: &str = "/api/v1";
+
+/// A set of routes with their handlers and policies.
+pub(super) struct Routes<S = NodeHandle> {
+    router: OpenApiRouter<S>,
+    declared: Vec<Route>,
+}
+
+#[derive(Debug)]
+struct Route {
+    method: Method,
+    /// The full path in axum's syntax, such as `/api/v1/keys/{*key}`.
+    pattern: String,
+    policy: Policy,
+}
+
+impl<S: Clone + Send + Sync + 'static> Routes<S> {
+    pub(super) fn new() -> Self {
+        Self { router: OpenApiRouter::new(), declared: Vec::new() }
+    }
+
+    /// Adds a route under [`API_BASE`]. Its method and path come from the handler's OpenAPI annotation.
+    pub(super) fn api(mut self, annotated: UtoipaMethodRouter<S>, policy: Policy) -> Self {
+        let (schemas, relative, handler) = annotated;
+        let mut absolute = Paths::new();
+        for (path, item) in relative.paths {
+            let pattern = format!("{API_BASE}{path}");
+            self.declared.push(Route { method: method_of(&item), pattern: pattern.clone(), policy });
+            absolute.paths.insert(pattern, item);
+        }
+        self.router = self.router.routes((schemas, absolute, handler));
+        self
+    }
+
+    /// Adds a `GET` route that the OpenAPI document omits.
+    pub(super) fn get<T: 'static>(mut self, path: &str, handler: impl Handler<T, S>, policy: Policy) -> Self {
+        self.declared.push(Route { method: Method::GET, pattern: path.to_owned(), policy });
+        self.router = self.router.route(path, get(handler));
+        self
+    }
+
+    pub(super) fn merge(mut self, other: Self) -> Self {
+        self.declared.extend(other.declared);
+        self.router = self.router.merge(other.router);
+        self
+    }
+
+    pub(super) fn into_openapi(self) -> OpenApi {
+        self.router.into_openapi()
+    }
+
+    /// Returns the handlers, and the policies for the middleware to enforce.
+    pub(super) fn into_parts(self) -> (Router<S>, RouteTable) {
+        (self.router.into(), RouteTable(self.declared))
+    }
+}
+
+/// The paths and policies of a listener's routes.
+#[derive(Debug)]
+pub(super) struct RouteTable(Vec<Route>);
+
+impl RouteTable {
+    /// Returns the policy for a request that has been routed.
+    pub(super) fn policy(&self, request: &Parts) -> Policy {
+        let method = if request.method == Method::HEAD { &Method::GET } else { &request.method };
+        let pattern = request.extensions.get::<MatchedPath>().map(MatchedPath::as_str);
+        let is_match = |route: &&Route| route.method == method && Some(route.pattern.as_str()) == pattern;
+        match self.0.iter().find(is_match) {
+            Some(route) => route.policy,
+            None => self.fallback_policy(method, request.uri.path()),
+        }
+    }
+
+    /// Returns the policy for a request without a handler, which receives a file of the dashboard, 404 or 405.
+    ///
+    /// A client that may use similar routes receives the explanation. Other clients are refused.
+    fn fallback_policy(&self, method: &Method, path: &str) -> Policy {
+        let Some(resource) = api_resource(path) else {
+            let same_path = self.0.iter().find(|route| route.pattern == path);
+            return same_path.map_or(Policy::PUBLIC, |route| route.policy);
+        };
+        let is_read = method == Method::GET;
+        let role = if is_read { Role::Read } else { Role::Admin };
+        let mut policy = Policy::new(role, ScopeRule::Refused, Need::Ready);
+        let mut same_resource = self.0.iter().filter(|route| api_resource(&route.pattern) == Some(resource));
+        if let Some(similar) = same_resource.find(|route| route.method.is_safe() == is_read) {
+            policy.clients = similar.policy.clients;
+        }
+        policy
+    }
+
+    /// Returns `true` if `path` matches a route that does not end in a key.
+    pub(super) fn has_route_without_key(&self, path: &str) -> bool {
+        let mut without_key = self.0.iter().filter(|route| !route.pattern.contains("{*"));
+        without_key.any(|route| matches_segments(&route.pattern, path))
+    }
+
+    /// Returns the sorted paths of all routes, as the documentation writes them.
+    pub(super) fn paths(&self) -> Vec<String> {
+        let mut paths: Vec<String> = self.0.iter().map(|route| route.pattern.replace("{*", "{")).collect();
+        paths.sort();
+        paths.dedup();
+        paths
+    }
+}
+
+/// Returns the first segment after [`API_BASE`], or `None` for a path outside the API.
+fn api_resource(path: &str) -> Option<&str> {
+    let relative = path.strip_prefix(API_BASE)?.strip_prefix('/')?;
+    relative.split('/').next()
+}
+
+/// Returns `true` if `path` matches a pattern in which each parameter is one segment.
+fn matches_segments(pattern: &str, path: &str) -> bool {
+    let mut segments = path.split('/');
+    for expected in pattern.split('/') {
+        let Some(segment) = segments.next() else { return false };
+        let is_match = if expected.starts_with('{') { !segment.is_empty() } else { segment == expected };
+        if !is_match {
+            return false;
+        }
+    }
+    segments.next().is_none()
+}
+
+/// Returns the method of an annotated handler.
+fn method_of(item: &PathItem) -> Method {
+    let operations = [
+        (Method::GET, &item.get),
+        (Method::PUT, &item.put),
+        (Method::POST, &item.post),
+        (Method::PATCH, &item.patch),
+        (Method::DELETE, &item.delete),
+    ];
+    let mut declared = operations.into_iter().filter(|(_, operation)| operation.is_some());
+    let (method, _) = declared.next().expect("the API uses only these methods");
+    assert!(declared.next().is_none(), "each method is declared with its own policy");
+    method
+}
