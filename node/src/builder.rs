@@ -15,7 +15,6 @@ use crate::net::discovery::{self, Lookup};
 use crate::net::faults::Faults;
 use crate::observability::events::Events;
 use crate::os::cgroup;
-use crate::revocation::follow_revoked;
 use crate::runtime::capacity::Capacity;
 use crate::runtime::clock::{Clock, first_writer};
 use crate::runtime::disk::{CommitTask, Pace};
@@ -551,7 +550,7 @@ impl NodeBuilder {
             engine.set_sync_timeout(crate::write::micros(timeout));
         }
         let mut events = Events::new(&engine, traces_always, clock.now());
-        events.gate.proofs = proofs.clone();
+        events.proofs = proofs.clone();
         let gate = events.gate.subscribe();
         events.note(TraceEvent::Started { generation }, clock.now());
         if let Some(faults) = &self.faults {
@@ -606,9 +605,6 @@ impl NodeBuilder {
             dns: Default::default(),
         });
         tokio::spawn(crate::acks::query_released_peers(handle.clone(), queries));
-        if let Some(proofs) = &proofs {
-            tokio::spawn(follow_revoked(handle.clone(), proofs.clone()));
-        }
         let stopping = |node: NodeHandle| async move { node.stopping().await };
         if let Some((certificate, proofs)) = certificate {
             tokio::spawn(certificate.follow(handle.id().clone(), proofs, stopping(handle.clone())));

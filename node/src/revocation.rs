@@ -4,9 +4,8 @@
 //! write.
 
 use crate::handle::NodeHandle;
-use crate::trust::{ExchangeError, Keys, Proofs, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId, token_under};
+use crate::trust::{ExchangeError, Keys, REVOKED_PREFIX, TOKEN_LIFETIME_MAX, TokenId};
 use crate::write::{Change, ChangeError, Condition};
-use std::sync::Arc;
 
 impl NodeHandle {
     /// Replaces the cluster keys.
@@ -33,15 +32,5 @@ impl NodeHandle {
         self.change_any(&format!("{REVOKED_PREFIX}{token}"), change.try_into()?, Condition::Always)
             .await
             .map(drop)
-    }
-}
-
-/// Applies revocations as they arrive, until the node stops.
-pub(crate) async fn follow_revoked(node: NodeHandle, proofs: Arc<Proofs>) {
-    let Ok(mut revoked) = node.watch_all(REVOKED_PREFIX).await else { return };
-    while let Some(event) = revoked.next().await {
-        if let Some(Ok(token)) = token_under(&event.key) {
-            proofs.revoke(token);
-        }
     }
 }

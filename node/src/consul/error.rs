@@ -2,6 +2,7 @@
 
 use crate::handle::Stopped;
 use crate::http::frontend::{Rejection, status_of};
+use crate::trust::Invalidated;
 use crate::write::ChangeError;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -65,6 +66,12 @@ impl IntoResponse for Error {
 impl From<Stopped> for Error {
     fn from(error: Stopped) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, error)
+    }
+}
+
+impl From<Invalidated> for Error {
+    fn from(reason: Invalidated) -> Self {
+        Self::denied(reason)
     }
 }
 

@@ -10,7 +10,7 @@ use super::{agent, keys, registration, unsupported};
 use crate::http::frontend::{Frontend, Permissions, Reach};
 use crate::observability::log::warn_once;
 use crate::runtime::gate::Need;
-use crate::trust::{self, Credential};
+use crate::trust::{Credential, while_valid};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::Request;
@@ -71,9 +71,11 @@ impl Handler {
         unsupported::check_scope(&params, &context.datacenter)?;
         let node = &context.node.with_author(permissions.name());
         let Permissions { scope, credential, .. } = permissions;
+        let credential = credential.as_ref();
         Ok(match route {
             Route::Key(name) if head.method == Method::PUT => {
-                Json(keys::put(context, node, &name, &params, &receive(body).await?).await?).into_response()
+                Json(keys::put(context, node, &name, &params, &receive(body, credential).await?).await?)
+                    .into_response()
             }
             Route::Key(name) if head.method == Method::DELETE => {
                 Json(keys::delete(context, node, &name, &params).await?).into_response()
@@ -82,10 +84,15 @@ impl Handler {
                 self.read(Query::Keys(keys::Read::parse(name, &params, &scope)?), &params, credential).await?
             }
             Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, credential).await?,
-            Route::Agent(view) => Json(agent::read(context, &view).await?).into_response(),
+            Route::Agent(view) => {
+                let value = while_valid(credential, agent::read(context, &view)).await??;
+                Json(value).into_response()
+            }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader(node).as_slice()).into_response(),
-            Route::Register => registration::register(node, &receive(body).await?).await?.into_response(),
+            Route::Register => {
+                registration::register(node, &receive(body, credential).await?).await?.into_response()
+            }
             Route::Deregister(id) => registration::deregister(node, &id).await?.into_response(),
             Route::Maintenance(id) => registration::maintenance(node, &id, &params).await?.into_response(),
             Route::Heartbeat(id, Some(health)) => {
@@ -93,7 +100,7 @@ impl Handler {
                 registration::heartbeat(node, &id, health, note).await?.into_response()
             }
             Route::Heartbeat(id, None) => {
-                registration::update(node, &id, &receive(body).await?).await?.into_response()
+                registration::update(node, &id, &receive(body, credential).await?).await?.into_response()
             }
         })
     }
@@ -103,13 +110,9 @@ impl Handler {
         &self,
         query: Query,
         params: &Params,
-        credential: Option<Credential>,
+        credential: Option<&Credential>,
     ) -> Result<Response, Error> {
-        tokio::select! {
-            biased;
-            () = trust::ended(credential) => Err(Error::denied("the token has expired or was revoked")),
-            response = self.blocking.read(query, params) => response,
-        }
+        while_valid(credential, self.blocking.read(query, params)).await?
     }
 }
 
@@ -128,8 +131,10 @@ fn move_token(head: &mut Parts, params: &Params) -> Result<(), Error> {
     Ok(())
 }
 
-async fn receive(body: Body) -> Result<Bytes, Error> {
-    match timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await {
+/// Receives a request body. Fails if the credential becomes invalid first.
+async fn receive(body: Body, credential: Option<&Credential>) -> Result<Bytes, Error> {
+    let receiving = timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect());
+    match while_valid(credential, receiving).await? {
         Ok(Ok(body)) => Ok(body.to_bytes()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => {
             let text = format!("the request body must not exceed {BODY_BYTES_MAX} bytes");

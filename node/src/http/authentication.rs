@@ -8,11 +8,12 @@
 use super::authorization::Permissions;
 use super::codes::{CODE_PREFIX, Codes};
 use super::origin::{Access, ClientKind, Refusal};
+use super::problem::Failure;
 use super::upgrade::Upgrade;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::runtime::clock;
 use crate::trust::tls::{Binding, FIRST_BYTE};
-use crate::trust::{Claims, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
+use crate::trust::{BadToken, Claims, Invalidated, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
 use rumormill_api::{Protection, Role};
@@ -193,6 +194,17 @@ impl Authenticator {
             token: Some(token),
             is_new,
         })
+    }
+}
+
+impl From<Invalidated> for Failure {
+    fn from(reason: Invalidated) -> Self {
+        let bad_token = match reason {
+            Invalidated::KeyRemoved => BadToken::Unknown,
+            Invalidated::Expired => BadToken::Late,
+            Invalidated::Revoked => BadToken::Revoked,
+        };
+        Refusal::Token(bad_token).into()
     }
 }
 

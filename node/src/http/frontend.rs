@@ -76,8 +76,11 @@ impl Frontend {
             None => decision.caller.permissions,
         };
         // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
-        if request.extensions.get::<Admission>().is_some_and(|admission| !admission.admit(true)) {
-            return Err(Rejection::Full);
+        if let Some(admission) = request.extensions.get::<Admission>() {
+            admission.bind(permissions.credential.as_ref());
+            if !admission.admit(true) {
+                return Err(Rejection::Full);
+            }
         }
         Ok(permissions)
     }

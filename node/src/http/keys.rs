@@ -12,6 +12,7 @@ use super::{peers, scoped};
 use crate::handle::{NodeHandle, SLICE, Stopped};
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use crate::runtime::gate::Need;
+use crate::trust::{Credential, while_valid};
 use crate::write::{ChangeError, Checked, Condition};
 use axum::body::Body;
 use axum::extract::State;
@@ -160,7 +161,10 @@ async fn keys(
     if limit.is_some() || next.is_none() {
         return Ok(Json(KeyPage::new(keys, next)).into_response());
     }
-    Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(all(node, prefixes, keys, next)))
+    Ok((
+        [(header::CONTENT_TYPE, "application/json")],
+        Body::from_stream(all(node, permissions.credential, prefixes, keys, next)),
+    )
         .into_response())
 }
 
@@ -177,16 +181,19 @@ async fn page(
 /// `next`.
 fn all(
     node: NodeHandle,
+    credential: Option<Credential>,
     prefixes: Vec<String>,
     keys: Vec<ExtendedEntry>,
     next: Option<String>,
-) -> impl Stream<Item = Result<Vec<u8>, Stopped>> {
+) -> impl Stream<Item = Result<Vec<u8>, axum::BoxError>> {
     let begun = stream::iter([Ok(text(&keys, "{\"keys\":["))]);
     let rest = stream::try_unfold(next, move |next| {
         let (node, prefixes) = (node.clone(), prefixes.clone());
+        let credential = credential.clone();
         async move {
             let Some(after) = next else { return Ok(None) };
-            let (keys, next) = page(&node, &prefixes, Some(after), SLICE).await?;
+            let (keys, next) =
+                while_valid(credential.as_ref(), page(&node, &prefixes, Some(after), SLICE)).await??;
             let mut text = if keys.is_empty() { Vec::new() } else { text(&keys, ",") };
             if next.is_none() {
                 text.extend(b"]}");

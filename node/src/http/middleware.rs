@@ -15,7 +15,7 @@ use super::server::Admission;
 use crate::client;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;
-use crate::trust::KEY;
+use crate::trust::{Invalidated, KEY, ended, while_valid};
 use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::http::request::Parts;
@@ -23,6 +23,7 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -145,18 +146,42 @@ impl Middleware {
         if let Some(Obstacle::Unavailable(error)) = obstacle {
             return self.reject(error.into());
         }
-        if permissions.credential.is_some() && !admit_connection(request.extensions(), permissions.has_key) {
+        if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {
             return full();
         }
-        let (mut head, body) = request.into_parts();
-        head.extensions.insert(permissions);
-        let (body, arrival) = arrival(body);
-        with_timeout(next.run(Request::from_parts(head, body)), &arrival).await
+        match run_handler(permissions, request, next).await {
+            Ok(response) => response,
+            Err(reason) => self.reject(reason.into()),
+        }
     }
 
     fn reject(&self, failure: Failure) -> Response {
         failure.with_cluster(self.authenticator.cluster()).into_response()
     }
+}
+
+/// Runs the route's handler. Fails if the credential becomes invalid during a read, or before the body of a write has
+/// arrived. A write that has started is never cancelled.
+async fn run_handler(
+    permissions: Permissions,
+    request: Request,
+    next: Next,
+) -> Result<Response, Invalidated> {
+    let credential = permissions.credential.clone();
+    let is_read = request.method().is_safe();
+    let (mut head, body) = request.into_parts();
+    head.extensions.insert(permissions);
+    let (body, has_arrived) = arrival(body);
+    let mut response = pin!(with_timeout(next.run(Request::from_parts(head, body)), &has_arrived));
+    if is_read {
+        return while_valid(credential.as_ref(), response).await;
+    }
+    let reason = tokio::select! {
+        biased;
+        reason = ended(credential) => reason,
+        response = &mut response => return Ok(response),
+    };
+    if has_arrived.load(Ordering::Relaxed) { Ok(response.await) } else { Err(reason) }
 }
 
 /// Returns the route's path parameter. The handler receives the same decoded parameter, so the two cannot disagree
@@ -192,8 +217,10 @@ fn add_common_headers(response: &mut Response) {
 }
 
 /// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
-fn admit_connection(extensions: &Extensions, has_key: bool) -> bool {
-    extensions.get::<Admission>().is_none_or(|admission| admission.admit(has_key))
+fn admit_connection(extensions: &Extensions, permissions: &Permissions) -> bool {
+    let Some(admission) = extensions.get::<Admission>() else { return true };
+    admission.bind(permissions.credential.as_ref());
+    admission.admit(permissions.has_key)
 }
 
 /// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which

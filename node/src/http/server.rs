@@ -1,12 +1,14 @@
 //! The HTTP server's accept loop, connection limits and timeouts.
 //!
 //! Unauthenticated connections have a short timeout, and new connections can evict them. A flood of idle
-//! connections therefore cannot lock out real clients. Routing is handled elsewhere.
+//! connections therefore cannot lock out real clients. An authenticated connection closes when its credential
+//! becomes invalid. Routing is handled elsewhere.
 
 use super::authentication::{self, KeySource};
 use super::requests::Remote;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
+use crate::trust::{Credential, Invalidated, ended};
 use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -47,6 +49,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit for requests in progress to finish when the node stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time limit for sending the last response on a connection whose credential has become invalid.
+const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Delay after `accept` fails, for example because no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -76,6 +81,8 @@ struct Slot {
     evicted: Arc<Notify>,
     permits: Mutex<Vec<OwnedSemaphorePermit>>,
     watches: OnceLock<OwnedSemaphorePermit>,
+    /// The credential of the latest admitted request.
+    credential: watch::Sender<Option<Credential>>,
 }
 
 impl Pools {
@@ -94,6 +101,7 @@ impl Pools {
             evicted,
             permits: Mutex::default(),
             watches: OnceLock::new(),
+            credential: watch::Sender::new(None),
         }))
     }
 
@@ -107,6 +115,29 @@ impl Pools {
 }
 
 impl Admission {
+    /// Ties the connection to a credential. It replaces the previous one, because a proxy can send the requests of
+    /// several clients over one connection.
+    pub(super) fn bind(&self, credential: Option<&Credential>) {
+        let Some(credential) = credential else { return };
+        let is_bound = self.0.credential.borrow().as_ref().is_some_and(|bound| bound.is_same(credential));
+        if !is_bound {
+            self.0.credential.send_replace(Some(credential.clone()));
+        }
+    }
+
+    /// Resolves when the connection's credential becomes invalid.
+    async fn invalidated(&self) -> Invalidated {
+        let mut bound = self.0.credential.subscribe();
+        loop {
+            let credential = bound.borrow_and_update().clone();
+            tokio::select! {
+                biased;
+                _ = bound.changed() => {}
+                reason = ended(credential) => return reason,
+            }
+        }
+    }
+
     /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is
     /// reached.
     pub(super) fn admit(&self, has_key: bool) -> bool {
@@ -230,14 +261,20 @@ async fn connection(
     };
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
-    let begun = Arc::new(Notify::new());
-    let begins = begun.clone();
-    let service = service_fn(move |mut request: hyper::Request<Incoming>| {
-        begins.notify_one();
+    let begun = Notify::new();
+    // A request holds a receiver until its handler has returned.
+    let handlers = watch::Sender::new(());
+    let service = service_fn(|mut request: hyper::Request<Incoming>| {
+        begun.notify_one();
         request.extensions_mut().insert(remote);
         request.extensions_mut().insert(admission.clone());
         request.extensions_mut().extend(extensions.clone());
-        router.clone().call(request)
+        let running = handlers.subscribe();
+        let response = router.clone().call(request);
+        async move {
+            let _running = running;
+            response.await
+        }
     });
     let serving = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
@@ -257,6 +294,19 @@ async fn connection(
     let outcome = tokio::select! {
         outcome = &mut serving => outcome,
         () = silent => return debug!(remote = %remote.0, "closed a connection that sent no request"),
+        reason = admission.invalidated() => {
+            debug!(remote = %remote.0, %reason, "closing a connection");
+            serving.as_mut().graceful_shutdown();
+            // A write that has started is completed, and its client receives the outcome.
+            let deadline = async {
+                handlers.closed().await;
+                sleep(LAST_RESPONSE_TIMEOUT).await;
+            };
+            tokio::select! {
+                outcome = serving => outcome,
+                () = deadline => return,
+            }
+        }
         () = drained => {
             serving.as_mut().graceful_shutdown();
             serving.await

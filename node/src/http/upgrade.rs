@@ -123,8 +123,9 @@ impl Upgrade {
                     let socket =
                         WebSocketStream::from_raw_socket(TokioIo::new(raw), Role::Server, Some(config));
                     tokio::select! {
+                        biased;
+                        _ = ended(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
                         () = talk(socket.await) => {}
-                        () = ended(credential) => debug!("closed a WebSocket whose key or token is no longer valid"),
                     }
                 }
                 Err(error) => debug!(%error, "a WebSocket upgrade failed"),

@@ -12,6 +12,7 @@ use crate::runtime::convert;
 use crate::runtime::disk::DiskWatch;
 use crate::runtime::driver::Listener;
 use crate::runtime::gate::Gate;
+use crate::trust::{Proofs, token_under};
 use rumormill_api::{Catalog, MemberEvent, exact};
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Key;
@@ -186,6 +187,8 @@ pub(crate) struct Events {
     pub(crate) minutes: Minutes,
     pub(crate) incidents: Incidents,
     pub(crate) gate: Gate,
+    /// Receives revocations. `None` if the cluster has no key.
+    pub(crate) proofs: Option<Arc<Proofs>>,
     /// The state of the node's disk, if it has a data directory.
     pub(crate) disk: Option<DiskWatch>,
 }
@@ -207,6 +210,7 @@ impl Events {
             changed: 0,
             timings: Timings::new(now),
             gate: Gate::default(),
+            proofs: None,
             minutes: Minutes::new(engine, now),
             incidents: Incidents::default(),
             disk: None,
@@ -382,6 +386,12 @@ impl Listener<Store> for Events {
     fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
         let now = engine.state().unix(now);
         if let Event::Changed { key, kind, from } = &event {
+            // A revocation must take effect before the driver handles another read or write.
+            if let Some(proofs) = &self.proofs
+                && let Some(Ok(token)) = token_under(key.as_str())
+            {
+                proofs.revoke(token);
+            }
             self.timings.arrived(key, *kind, from.as_ref(), engine.state(), now);
             if let Some(disk) = &self.disk {
                 disk.note_waiting(engine.state().unsaved());

@@ -4,10 +4,8 @@
 //! complete store waits for the gate, which opens when the node becomes ready and never closes again. Each route
 //! declares its [`Need`], and library calls wait for the gate themselves.
 
-use crate::trust::{Proofs, recall_revoked};
 use rumormill_api::SyncView;
 use rumormill_core::{Engine, Store};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -41,7 +39,6 @@ pub struct NotReady {
 #[derive(Debug, Default)]
 pub(crate) struct Gate {
     is_open: watch::Sender<bool>,
-    pub(crate) proofs: Option<Arc<Proofs>>,
 }
 
 impl Gate {
@@ -52,10 +49,6 @@ impl Gate {
     /// Opens the gate if the node has become ready.
     pub(crate) fn update(&self, engine: &Engine<Store>) {
         if engine.sync_status().is_ready && !*self.is_open.borrow() {
-            // The task that watches revocations may lag behind the store.
-            if let Some(proofs) = &self.proofs {
-                recall_revoked(engine.state(), proofs);
-            }
             self.is_open.send_replace(true);
         }
     }

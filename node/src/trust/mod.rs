@@ -32,7 +32,7 @@ pub(crate) use dial::{NoKey, Stream, begin, is_plaintext_peer, is_uncertified};
 pub use file::KeyFileError;
 pub use key::{InvalidKey, InvalidKeys, KEY_PREFIX, KEYS_MAX, Key, Keys};
 pub use proof::ExchangeError;
-pub(crate) use proof::{Credential, KEY, Proofs, ROLE, ended};
+pub(crate) use proof::{Credential, Invalidated, KEY, Proofs, ROLE, ended, while_valid};
 pub use revoked::REVOKED_PREFIX;
 pub(crate) use revoked::{recall_revoked, token_under};
 pub use scope::InvalidScope;

@@ -15,7 +15,10 @@ use ring::hkdf::{HKDF_SHA256, KeyType, Salt};
 use ring::hmac;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::future::{pending, poll_fn};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -140,35 +143,95 @@ impl fmt::Debug for Proofs {
 pub(crate) struct Credential {
     proofs: Arc<Proofs>,
     key: Id,
-    /// The token's ID and expiry time. The time is on the boot clock, which advances during system suspend.
-    token: Option<(TokenId, Duration)>,
+    token: Option<TokenTerm>,
+}
+
+/// The token of a [`Credential`].
+#[derive(Debug, Clone)]
+struct TokenTerm {
+    id: TokenId,
+    /// The expiry time on the boot clock, which advances during system suspend.
+    expires_at: Duration,
+}
+
+/// The reason that a credential is no longer valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Invalidated {
+    #[error("the cluster key that authenticated the request was removed")]
+    KeyRemoved,
+    #[error("the token has expired")]
+    Expired,
+    #[error("the token was revoked")]
+    Revoked,
 }
 
 impl Credential {
-    /// Resolves when the key is removed, or when the token expires or is revoked.
-    async fn ended(self) {
-        let Self { proofs, key, token } = self;
+    /// Returns the ID of the token, or `None` for a cluster key.
+    pub(crate) fn token_id(&self) -> Option<&TokenId> {
+        self.token.as_ref().map(|token| &token.id)
+    }
+
+    /// Returns `true` if both credentials are the same key or the same token.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.key == other.key && self.token_id() == other.token_id()
+    }
+
+    /// Checks that the credential is still valid.
+    pub(crate) fn check(&self) -> Result<(), Invalidated> {
+        if self.proofs.keys.borrow().iter().all(|key| key.id != self.key) {
+            return Err(Invalidated::KeyRemoved);
+        }
+        match &self.token {
+            Some(token) if self.proofs.is_revoked(&token.id) => Err(Invalidated::Revoked),
+            Some(token) if since_boot() >= token.expires_at => Err(Invalidated::Expired),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits for the notification that the credential is invalid.
+    async fn invalidation(&self) -> Invalidated {
         // `proofs` keeps the senders alive, so waiting cannot fail.
         let removed = async {
-            let _ = proofs.keys.subscribe().wait_for(|keys| keys.iter().all(|now| now.id != key)).await;
+            let _ =
+                self.proofs.keys.subscribe().wait_for(|keys| keys.iter().all(|key| key.id != self.key)).await;
+            Invalidated::KeyRemoved
         };
-        let Some((id, ends)) = token else { return removed.await };
+        let Some(token) = &self.token else { return removed.await };
         let revoked = async {
-            let _ = proofs.revoked.subscribe().wait_for(|revoked| revoked.contains(&id)).await;
+            let _ = self.proofs.revoked.subscribe().wait_for(|revoked| revoked.contains(&token.id)).await;
         };
         tokio::select! {
-            () = removed => {}
-            () = revoked => {}
-            () = sleep_until(ends) => {}
+            reason = removed => reason,
+            () = revoked => Invalidated::Revoked,
+            () = sleep_until(token.expires_at) => Invalidated::Expired,
         }
     }
 }
 
 /// Resolves when the credential becomes invalid. Never resolves if there is no credential.
-pub(crate) async fn ended(credential: Option<Credential>) {
-    match credential {
-        Some(credential) => credential.ended().await,
-        None => std::future::pending().await,
+///
+/// Every poll checks the credential, because timers and notifications can be late. As the first branch of a biased
+/// `select!`, it therefore keeps the other branches from resuming with an invalid credential.
+pub(crate) async fn ended(credential: Option<Credential>) -> Invalidated {
+    let Some(credential) = credential else { return pending().await };
+    let mut invalidation = pin!(credential.invalidation());
+    poll_fn(|cx| match credential.check() {
+        Ok(()) => invalidation.as_mut().poll(cx),
+        Err(reason) => Poll::Ready(reason),
+    })
+    .await
+}
+
+/// Returns the result of `work` if the credential is still valid afterwards. Cancels it otherwise.
+pub(crate) async fn while_valid<T>(
+    credential: Option<&Credential>,
+    work: impl Future<Output = T>,
+) -> Result<T, Invalidated> {
+    let Some(credential) = credential else { return Ok(work.await) };
+    tokio::select! {
+        biased;
+        reason = ended(Some(credential.clone())) => Err(reason),
+        result = work => credential.check().map(|()| result),
     }
 }
 
@@ -208,7 +271,7 @@ impl Proofs {
     }
 
     pub(super) fn credential(self: &Arc<Self>, key: Id, token: Option<(TokenId, Duration)>) -> Credential {
-        let token = token.map(|(id, left)| (id, since_boot() + left));
+        let token = token.map(|(id, left)| TokenTerm { id, expires_at: since_boot() + left });
         Credential { proofs: self.clone(), key, token }
     }
 
@@ -247,7 +310,7 @@ impl Proofs {
         header(&proofs.join(", "))
     }
 
-    /// Verifies a client's proofs. Returns the server's proof and the bond for the matching key, or `None` if
+    /// Verifies a client's proofs. Returns the server's proof and the credential for the matching key, or `None` if
     /// no key matches.
     pub(crate) fn answer(
         self: &Arc<Self>,
@@ -260,7 +323,7 @@ impl Proofs {
         Some((header(&matched.prove(&matched.accept, binding)), credential))
     }
 
-    /// Verifies the server's proof and returns the bond for the shared key. The client must send nothing else
+    /// Verifies the server's proof and returns the credential for the shared key. The client must send nothing else
     /// until this succeeds.
     pub(crate) fn checked(self: &Arc<Self>, answer: &HeaderValue, binding: &Binding) -> Option<Credential> {
         let keys = self.keys.borrow();

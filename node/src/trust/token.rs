@@ -137,14 +137,17 @@ impl Proofs {
         let key = known.then(|| self.signer(token)).flatten().ok_or(BadToken::Unknown)?;
         // The signature is valid, so a holder of the cluster key wrote every field.
         let Fields { claims, from, until, id, node: only } = Fields::parse(token).ok_or(BadToken::Unknown)?;
-        let (now, id) = (seconds(now), TokenId(id.to_owned()));
+        let id = TokenId(id.to_owned());
+        let since_epoch = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let remaining = Duration::from_secs(until).saturating_sub(since_epoch);
+        let now = since_epoch.as_secs();
         match () {
             () if only.is_some_and(|only| only != name_of(node)) => Err(BadToken::Unknown),
             () if from > now + CLOCKS_APART_S => Err(BadToken::Early),
             () if until.saturating_sub(from) > TOKEN_LIFETIME_MAX.as_secs() => Err(BadToken::Unknown),
             () if until <= now => Err(BadToken::Late),
             () if self.is_revoked(&id) => Err(BadToken::Revoked),
-            () => Ok((claims, self.credential(key, Some((id, Duration::from_secs(until - now)))))),
+            () => Ok((claims, self.credential(key, Some((id, remaining))))),
         }
     }
 }

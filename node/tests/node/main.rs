@@ -37,5 +37,7 @@ mod maelstrom;
 mod monitoring;
 /// Compatibility with released interfaces and data.
 mod released;
+/// A test client for keep-alive connections.
+mod connection;
 /// Shared test helpers.
 mod support;

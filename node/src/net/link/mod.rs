@@ -107,7 +107,7 @@ impl Cuts {
         };
         tokio::select! {
             () = wire => "disconnected by an injected network partition".into(),
-            () = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
+            _ = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
         }
     }
 }
@@ -127,8 +127,9 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     let mut written = 0;
     let (failure, reason) = loop {
         let step = tokio::select! {
-            step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
+            biased;
             why = &mut cut => Step::Termination(None, why),
+            step = poll_fn(|cx| poll_step(cx, &mut socket, codec, &mut inbox, &mut written)) => step,
         };
         let report = match step {
             Step::Received(Ok(frame)) => LinkEvent::Received { link, frame },

@@ -20,7 +20,7 @@ async fn badge(node: &NodeHandle, key: &Key) -> String {
     socket.json_where(|said| said["snapshot"]["badge"].as_str().map(str::to_owned)).await
 }
 
-fn name(badge: &str) -> NodeId {
+pub(super) fn name(badge: &str) -> NodeId {
     NodeId::new(badge.split('.').next().expect("it begins with a name")).expect("a valid name")
 }
 
@@ -30,6 +30,11 @@ async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generati
     let page = [("origin", "http://127.0.0.1")];
     let mut socket =
         Socket::try_connect(node, "/gossip", &offered, &page).await.expect("the token allows writes");
+    send_handshake(&mut socket, name, generation).await;
+    socket
+}
+
+pub(super) async fn send_handshake(socket: &mut Socket, name: NodeId, generation: u64) {
     let hello = Hello {
         version: VERSION,
         cluster: CLUSTER.to_owned(),
@@ -45,7 +50,6 @@ async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generati
     let _ =
         futures_util::SinkExt::send(&mut socket.0, Message::Binary(encode_hello(&hello, Codec::Postcard)))
             .await;
-    socket
 }
 
 async fn linked(node: &NodeHandle, name: &NodeId) -> MemberView {

@@ -5,6 +5,8 @@
 mod tls;
 /// Permissions and lifetimes of tokens and login codes.
 mod roles;
+/// Open connections whose token is revoked or expires.
+mod invalidation;
 /// Tokens that are limited to key prefixes.
 pub(crate) mod scopes;
 /// Authentication of browser clients.
