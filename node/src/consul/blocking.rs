@@ -11,6 +11,8 @@ use super::index::Index;
 use super::params::Params;
 use super::query::Query;
 use crate::handle::Stopped;
+use crate::http::quota::{Permit, Quota};
+use crate::trust::TokenId;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::StreamExt;
@@ -19,7 +21,7 @@ use prometheus::IntGauge;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::{self, Semaphore, SemaphorePermit, watch};
+use tokio::sync::{self, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Consul's default and maximum for the parameter `wait`.
@@ -37,7 +39,7 @@ pub(super) struct Blocking {
     context: Arc<Context>,
     watchers: Arc<Watchers>,
     /// One permit for each request that may wait.
-    permits: Semaphore,
+    permits: Arc<Quota>,
     blocked_max: usize,
 }
 
@@ -55,16 +57,21 @@ struct Watcher {
 /// Counts a request as blocked until it is dropped.
 struct Blocked<'a> {
     gauge: &'a IntGauge,
-    _permit: SemaphorePermit<'a>,
+    _permit: Permit,
 }
 
 impl Blocking {
     pub(super) fn new(context: Arc<Context>, blocked_max: usize) -> Self {
-        Self { context, watchers: Arc::default(), permits: Semaphore::new(blocked_max), blocked_max }
+        Self { context, watchers: Arc::default(), permits: Quota::new(blocked_max), blocked_max }
     }
 
     /// Responds to a read. If the request's index is current, waits for a change first.
-    pub(super) async fn read(&self, query: Query, params: &Params) -> Result<Response, Error> {
+    pub(super) async fn read(
+        &self,
+        query: Query,
+        params: &Params,
+        token: Option<&TokenId>,
+    ) -> Result<Response, Error> {
         let wait = params.get("wait").map(|wait| duration::parse("wait", wait)).transpose()?;
         let wait = wait.filter(|wait| !wait.is_zero()).unwrap_or(WAIT_DEFAULT).min(WAIT_MAX);
         let known = params.get("index").map(Index::parse).transpose()?.flatten();
@@ -75,14 +82,20 @@ impl Blocking {
             self.context.metrics.consistent.inc();
         }
         let answer = match known.filter(|_| query.can_block()) {
-            Some(known) => self.wait_for_change(query, known.fingerprint(), wait).await?,
+            Some(known) => self.wait_for_change(query, known.fingerprint(), wait, token).await?,
             None => query.evaluate(&self.context).await?,
         };
         Ok(answer.respond(known))
     }
 
     /// Returns the result once its fingerprint differs from `known`, `wait` has elapsed or the node has left.
-    async fn wait_for_change(&self, query: Query, known: u32, wait: Duration) -> Result<Answer, Error> {
+    async fn wait_for_change(
+        &self,
+        query: Query,
+        known: u32,
+        wait: Duration,
+        token: Option<&TokenId>,
+    ) -> Result<Answer, Error> {
         let arrived = Instant::now();
         let (watcher, mut latest) = self.subscribe(query).await?;
         // The watcher's task may lag behind, and a client must never receive data older than its last read.
@@ -93,7 +106,7 @@ impl Blocking {
         }
         // If the client came from a node that was slightly ahead, this node may have caught up by now.
         if !differs(&latest.borrow()) {
-            let _blocked = self.block()?;
+            let _blocked = self.block(token)?;
             tokio::select! {
                 _ = async { latest.wait_for(differs).await.map(drop) } => {}
                 () = sleep_until(arrived + wait) => {}
@@ -127,8 +140,8 @@ impl Blocking {
         Ok((watcher.clone(), watcher.latest.subscribe()))
     }
 
-    fn block(&self) -> Result<Blocked<'_>, Error> {
-        let permit = self.permits.try_acquire().map_err(|_| {
+    fn block(&self, token: Option<&TokenId>) -> Result<Blocked<'_>, Error> {
+        let permit = self.permits.acquire(token).ok_or_else(|| {
             let text = format!(
                 "this node has reached its limit of {} blocking queries; retry later or use another node",
                 self.blocked_max

@@ -112,7 +112,8 @@ impl Handler {
         params: &Params,
         credential: Option<&Credential>,
     ) -> Result<Response, Error> {
-        while_valid(credential, self.blocking.read(query, params)).await?
+        let token = credential.and_then(Credential::token_id);
+        while_valid(credential, self.blocking.read(query, params, token)).await?
     }
 }
 

@@ -3,6 +3,7 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::admission::Admission;
 use super::authentication::Authenticator;
 use super::authorization::{Attributed, Permissions};
 use super::codes::CODE_LIFETIME;
@@ -12,7 +13,6 @@ use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, QueryString, problem};
 use super::routes::Routes;
 use super::scoped::Redact;
-use super::server::Admission;
 use super::{cluster, peers, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};

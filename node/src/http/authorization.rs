@@ -4,7 +4,7 @@
 use super::policy::Clients;
 use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
-use crate::trust::{Credential, Scope};
+use crate::trust::{Credential, Scope, TokenId};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -77,6 +77,11 @@ impl Permissions {
     /// Returns the name of the client's token, or `None` if the client has no named token.
     pub(crate) fn name(&self) -> Option<&str> {
         self.name.as_deref()
+    }
+
+    /// Returns the ID of the client's token, if it used one.
+    pub(crate) fn token_id(&self) -> Option<&TokenId> {
+        self.credential.as_ref()?.token_id()
     }
 
     /// Checks that an observer may execute a command.

@@ -2,11 +2,11 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::admission::Admission;
 use super::authorization::Permissions;
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, Named, QueryString};
 use super::routes::Routes;
-use super::server::Admission;
 use super::sse;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;

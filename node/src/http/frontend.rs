@@ -2,13 +2,14 @@
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
+use super::admission::{Admission, Limits};
 use super::authentication::{Authenticator, KeySource};
 use super::guard::{Guard, Obstacle};
 use super::origin::{Access, Refusal};
 use super::page;
 use super::policy::Clients;
 use super::problem::Failure;
-use super::server::{self, Admission};
+use super::server;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;
 use crate::write::ChangeError;
@@ -75,12 +76,10 @@ impl Frontend {
             Some(Obstacle::Unavailable(error)) => return Err(Rejection::Unavailable(error)),
             None => decision.caller.permissions,
         };
-        // Nodes and the CLI do not use an adapter's port, so no connections are reserved for them.
-        if let Some(admission) = request.extensions.get::<Admission>() {
-            admission.bind(permissions.credential.as_ref());
-            if !admission.admit(true) {
-                return Err(Rejection::Full);
-            }
+        if let Some(admission) = request.extensions.get::<Admission>()
+            && !admission.admit(&permissions)
+        {
+            return Err(Rejection::Full);
         }
         Ok(permissions)
     }
@@ -97,7 +96,9 @@ impl Frontend {
             page::protect(response.headers_mut());
             response
         }));
-        server::serve_up_to(connections, listener, router, self.keys.clone(), node.stopping()).await;
+        // Nodes and the CLI do not use an adapter's port, so tokens may use all connections.
+        let limits = Limits { connections, token_connections: connections };
+        server::serve_up_to(limits, listener, router, self.keys.clone(), node.stopping()).await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! The steps that apply to every request on the node's port: the route's policy, the connection limit, the request
 //! timeout, metrics, and the CORS and security headers.
 
+use super::admission::Admission;
 use super::authentication::Authenticator;
 use super::authorization::{Permissions, Reach};
 use super::guard::{Decision, Guard, Obstacle};
@@ -11,7 +12,6 @@ use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{Failure, full, problem};
 use super::requests::{Remote, Requests};
 use super::routes::RouteTable;
-use super::server::Admission;
 use crate::client;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;
@@ -219,8 +219,7 @@ fn add_common_headers(response: &mut Response) {
 /// Admits the connection of an authenticated client. Returns `false` if the connection limit is reached.
 fn admit_connection(extensions: &Extensions, permissions: &Permissions) -> bool {
     let Some(admission) = extensions.get::<Admission>() else { return true };
-    admission.bind(permissions.credential.as_ref());
-    admission.admit(permissions.has_key)
+    admission.admit(permissions)
 }
 
 /// Waits for the response with a timeout. If the request body was incomplete, the status is 408, which

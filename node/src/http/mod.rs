@@ -38,6 +38,8 @@ mod requests;
 mod room;
 mod scoped;
 mod server;
+mod admission;
+pub(crate) mod quota;
 mod services;
 mod trace;
 mod upgrade;

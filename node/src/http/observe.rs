@@ -9,6 +9,7 @@ use super::authorization::Permissions;
 use super::keys::stored;
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, problem};
+use super::quota::{Permit, Quota};
 use super::routes::Routes;
 use super::scoped::{self, Redact};
 use super::upgrade::{Socket, close, upgrade};
@@ -35,7 +36,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::sync::broadcast::{self, error::TryRecvError};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_tungstenite::tungstenite::Message;
@@ -43,7 +43,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::protocol::frame::Utf8Bytes;
 use tracing::{debug, info};
 
-/// Maximum number of concurrent observers per process.
+/// Maximum number of concurrent observers per process, without the reserve for tokens that have few of them.
 pub const OBSERVERS_MAX: usize = 64;
 
 /// Maximum size of an observer's request in bytes. It fits the largest value with escaping.
@@ -78,7 +78,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 
 const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
 
-static SLOTS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(OBSERVERS_MAX)));
+static SLOTS: LazyLock<Arc<Quota>> = LazyLock::new(|| Quota::new(OBSERVERS_MAX));
 
 pub(super) fn routes() -> Routes {
     Routes::new().get(OBSERVE_PATH, observe, Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
@@ -90,11 +90,12 @@ async fn observe(
     request: axum::extract::Request,
 ) -> Result<Response, Failure> {
     let upgrade = upgrade(request, "the observer endpoint for dashboards", SUBPROTOCOLS)?;
-    let Ok(permit) = SLOTS.clone().try_acquire_owned() else {
+    let permissions = upgrade.permissions();
+    let Some(permit) = SLOTS.acquire(permissions.token_id()) else {
         let detail = format!("the limit of {OBSERVERS_MAX} observers is reached; close one and retry");
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
-    let (remote, permissions) = (upgrade.remote(), upgrade.permissions());
+    let remote = upgrade.remote();
     let badge = permissions.can_join().then(|| authenticator.badge());
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
@@ -136,7 +137,7 @@ async fn serve(
     authenticator: Authenticator,
     permissions: Permissions,
     badge: Option<String>,
-    permit: OwnedSemaphorePermit,
+    permit: Permit,
 ) -> CloseReason {
     let mut observer = match Observer::start(node, socket, authenticator, permissions).await {
         Ok(observer) => observer,

@@ -1,9 +1,9 @@
 //! Common behaviour of server-sent event streams. A stream counts towards the watcher limit, sends
 //! keep-alives, and ends when its token or key becomes invalid.
 
+use super::admission::Admission;
 use super::authorization::Permissions;
 use super::problem::full;
-use super::server::Admission;
 use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::trust::ended;
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -17,7 +17,7 @@ pub(super) fn respond(
     admission: &Admission,
 ) -> Response {
     // In a keyless cluster, the connection has not been admitted before this point.
-    if !admission.admit_watcher(permissions.has_key) {
+    if !admission.admit_watcher(&permissions) {
         return full();
     }
     let events = events.map(Ok::<_, Infallible>).take_until(Box::pin(ended(permissions.credential)));

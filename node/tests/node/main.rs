@@ -13,6 +13,8 @@ mod http;
 mod page;
 /// Floods of unauthenticated and slow connections.
 mod floods;
+/// Connections that are reserved for other tokens.
+mod reserves;
 /// Checks of the `Origin` and `Host` headers.
 mod access;
 /// Authentication with cluster keys, tokens and certificates.

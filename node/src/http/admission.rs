@@ -1,0 +1,156 @@
+//! The connection limits of a listener, and the place that each connection has in them.
+
+use super::authorization::Permissions;
+use super::quota::{Permit, Quota};
+use crate::trust::{Credential, Invalidated, ended};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use tokio::sync::{Notify, watch};
+
+/// The maximum numbers of admitted connections, without the reserves that each [`Quota`] adds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) connections: usize,
+    /// The part for clients without the cluster key. The remainder stays available to nodes and the CLI.
+    pub(super) token_connections: usize,
+}
+
+/// The connection pools of one listener.
+#[derive(Debug)]
+pub(super) struct Pools {
+    connections: Arc<Quota>,
+    token_connections: Arc<Quota>,
+    /// Watches are long-lived, so their limit is half of that for token connections.
+    watches: Arc<Quota>,
+    /// The eviction signals of unauthenticated connections, oldest first.
+    unauthenticated: Mutex<VecDeque<Arc<Notify>>>,
+    unauthenticated_max: usize,
+}
+
+/// The admission state of a connection. It is attached to each of the connection's requests.
+#[derive(Debug, Clone)]
+pub(super) struct Admission(Arc<Slot>);
+
+#[derive(Debug)]
+struct Slot {
+    pools: Arc<Pools>,
+    /// Notified when the connection is evicted.
+    evicted: Arc<Notify>,
+    permits: OnceLock<Vec<Permit>>,
+    watch_permit: OnceLock<Permit>,
+    /// The credential of the latest admitted request.
+    credential: watch::Sender<Option<Credential>>,
+}
+
+impl Pools {
+    pub(super) fn new(limits: Limits, unauthenticated_max: usize) -> Arc<Self> {
+        Arc::new(Self {
+            connections: Quota::new(limits.connections),
+            token_connections: Quota::new(limits.token_connections),
+            watches: Quota::new(limits.token_connections / 2),
+            unauthenticated: Mutex::default(),
+            unauthenticated_max,
+        })
+    }
+
+    /// Registers an unauthenticated connection, evicting the oldest one if the pool is full.
+    pub(super) fn enter(self: &Arc<Self>) -> Admission {
+        let evicted = Arc::new(Notify::new());
+        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
+        if unauthenticated.len() >= self.unauthenticated_max
+            && let Some(oldest) = unauthenticated.pop_front()
+        {
+            oldest.notify_one();
+        }
+        unauthenticated.push_back(evicted.clone());
+        Admission(Arc::new(Slot {
+            pools: self.clone(),
+            evicted,
+            permits: OnceLock::new(),
+            watch_permit: OnceLock::new(),
+            credential: watch::Sender::new(None),
+        }))
+    }
+
+    /// Returns the permits for a connection of `client`, or `None` if a limit is reached.
+    fn acquire(&self, client: &Permissions) -> Option<Vec<Permit>> {
+        let mut permits = Vec::new();
+        if !client.has_key {
+            permits.push(self.token_connections.acquire(client.token_id())?);
+        }
+        // The reserve must not reduce the number of connections that remain for nodes and the CLI.
+        if !permits.iter().any(Permit::is_reserved) {
+            permits.push(self.connections.acquire(client.token_id())?);
+        }
+        Some(permits)
+    }
+
+    fn leave(&self, signal: &Arc<Notify>) {
+        let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
+        // Most clients authenticate immediately, so search from the back.
+        if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, signal)) {
+            unauthenticated.remove(at);
+        }
+    }
+}
+
+impl Admission {
+    /// Ties the connection to a credential. It replaces the previous one, because a proxy can send the requests of
+    /// several clients over one connection.
+    fn bind(&self, credential: Option<&Credential>) {
+        let Some(credential) = credential else { return };
+        let is_bound = self.0.credential.borrow().as_ref().is_some_and(|bound| bound.is_same(credential));
+        if !is_bound {
+            self.0.credential.send_replace(Some(credential.clone()));
+        }
+    }
+
+    /// Resolves when the connection's credential becomes invalid.
+    pub(super) async fn invalidated(&self) -> Invalidated {
+        let mut bound = self.0.credential.subscribe();
+        loop {
+            let credential = bound.borrow_and_update().clone();
+            tokio::select! {
+                biased;
+                _ = bound.changed() => {}
+                reason = ended(credential) => return reason,
+            }
+        }
+    }
+
+    /// Resolves when the connection is evicted.
+    pub(super) async fn evicted(&self) {
+        self.0.evicted.notified().await;
+    }
+
+    /// Admits the connection, which protects it from eviction. Returns `false` if the connection limit is reached.
+    pub(super) fn admit(&self, client: &Permissions) -> bool {
+        let slot = &self.0;
+        self.bind(client.credential.as_ref());
+        if slot.permits.get().is_none() {
+            let Some(permits) = slot.pools.acquire(client) else { return false };
+            slot.permits.get_or_init(|| permits);
+            slot.pools.leave(&slot.evicted);
+        }
+        true
+    }
+
+    /// Admits the connection as a watcher. Returns `false` if the connection or watcher limit is reached.
+    pub(super) fn admit_watcher(&self, client: &Permissions) -> bool {
+        let slot = &self.0;
+        if !self.admit(client) {
+            return false;
+        }
+        if slot.watch_permit.get().is_none() {
+            let Some(permit) = slot.pools.watches.acquire(client.token_id()) else { return false };
+            slot.watch_permit.get_or_init(|| permit);
+        }
+        true
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.pools.leave(&self.evicted);
+    }
+}
