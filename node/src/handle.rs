@@ -208,51 +208,6 @@ impl NodeHandle {
         self.call(|driver| convert::members(&driver.engine, driver.now())).await
     }
 
-    /// Returns the entries whose key starts with `prefix`, ordered by key.
-    ///
-    /// # Errors
-    /// Fails if the node has stopped.
-    pub async fn keys(&self, prefix: &str) -> Result<Vec<EntryView>, Stopped> {
-        Ok(self.page(prefix, None, usize::MAX).await?.0.into_iter().map(plain).collect())
-    }
-
-    /// Returns up to `limit` of the entries whose key starts with `prefix` and sorts after `after`, and the
-    /// cursor for the next page if there are more.
-    ///
-    /// The entries are read in batches so that gossip can continue. The result is therefore not a snapshot.
-    pub(crate) async fn page(
-        &self,
-        prefix: &str,
-        after: Option<String>,
-        limit: usize,
-    ) -> Result<(Vec<Entry>, Option<String>), Stopped> {
-        self.page_with(prefix, after, limit, |_, entry| entry).await
-    }
-
-    /// Like [`page`](Self::page), but passes each entry through `map` while the store is unchanged.
-    pub(crate) async fn page_with<T: Send + 'static>(
-        &self,
-        prefix: &str,
-        mut after: Option<String>,
-        limit: usize,
-        map: fn(&rumormill_core::Engine<rumormill_core::Store>, Entry) -> T,
-    ) -> Result<(Vec<T>, Option<String>), Stopped> {
-        let mut all = Vec::new();
-        loop {
-            let (prefix, most) = (prefix.to_owned(), SLICE.min(limit - all.len()));
-            let slice = self.call(move |driver| {
-                let (entries, next) = convert::page(&driver.engine, &prefix, after.as_deref(), most);
-                (entries.into_iter().map(|entry| map(&driver.engine, entry)).collect::<Vec<_>>(), next)
-            });
-            let (entries, next) = slice.await?;
-            all.extend(entries);
-            if next.is_none() || all.len() >= limit {
-                return Ok((all, next));
-            }
-            after = next;
-        }
-    }
-
     /// Returns the value of a key: for example a register's value or a counter's sum. Returns `None` if the
     /// key does not exist or is invalid.
     ///

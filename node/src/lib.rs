@@ -52,6 +52,7 @@ pub mod client;
 pub mod trust;
 #[doc(hidden)]
 pub mod prefix;
+mod read;
 mod acks;
 mod revocation;
 mod shutdown;

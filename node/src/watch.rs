@@ -3,11 +3,11 @@
 //! A slow subscriber never blocks the node. It may miss intermediate states, but always receives the latest
 //! one. The subscriptions themselves are implemented in `events`.
 
-use crate::handle::{NodeHandle, SLICE, Stopped};
-use crate::observability::events::{Change, Preamble, Start, Subscription, WatchStart};
+use crate::handle::{NodeHandle, Stopped};
+use crate::observability::events::{Start, Subscription};
+use crate::read::{Feed, Reader};
 use crate::runtime::convert::plain;
 use futures_util::Stream;
-use futures_util::stream::poll_fn;
 use rumormill_api::{MemberEvent, WatchEvent, exact};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch(&self, prefix: &str) -> Result<Watch, Stopped> {
-        Ok(self.watch_from(prefix, Start::Now).await?.1)
+        Watch::start(self, prefix, Start::Now).await
     }
 
     /// Like [`NodeHandle::watch`], but first yields an event for each existing entry. This avoids the race
@@ -51,15 +51,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn watch_all(&self, prefix: &str) -> Result<Watch, Stopped> {
-        Ok(self.watch_from(prefix, Start::Current).await?.1)
-    }
-
-    /// Starts a watch at `start`. Also returns the preamble to send before its first event.
-    pub(crate) async fn watch_from(&self, prefix: &str, start: Start) -> Result<(Preamble, Watch), Stopped> {
-        let wanted = prefix.to_owned();
-        let begun = self.call(move |driver| driver.listener.watch(&wanted, &start, &driver.engine)).await?;
-        let told = begun.told.clone();
-        Ok((told, Watch::start(begun, prefix, self.clone())))
+        Watch::start(self, prefix, Start::Current).await
     }
 
     /// Subscribes to future status changes of all members, including this node.
@@ -82,35 +74,29 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn start(begun: WatchStart, prefix: &str, node: NodeHandle) -> Self {
-        let WatchStart { subscription, missed, told } = begun;
+    async fn start(node: &NodeHandle, prefix: &str, start: Start) -> Result<Self, Stopped> {
+        let reader = Reader::unrestricted(node);
+        let selection = reader.select(prefix);
+        let mut feed = Feed::start(reader, selection, start).await.map_err(|_| Stopped)?;
         let (sender, events) = mpsc::channel(WATCH_QUEUE_MAX);
-        let prefix = prefix.to_owned();
         tokio::spawn(async move {
-            let first = match told {
-                Preamble::Everything { place, .. } => everything(&node, &prefix, &place, &sender).await,
-                Preamble::Nothing | Preamble::Place(_) => changed(&node, &missed, &sender).await,
-            };
-            if first.is_none() {
-                return;
-            }
-            while is_changed(&subscription, &node, &sender).await {
-                if changed(&node, &subscription.take().in_order(), &sender).await.is_none() {
+            loop {
+                let page = tokio::select! {
+                    page = feed.next_page() => page,
+                    () = sender.closed() => return,
+                };
+                let Ok(page) = page else { return };
+                if forward(page, &sender).await.is_none() {
                     return;
                 }
             }
         });
-        Self { events }
+        Ok(Self { events })
     }
 
     /// Waits for the next change. Returns `None` when the node has stopped.
     pub async fn next(&mut self) -> Option<WatchEvent> {
         self.events.recv().await.map(to_public)
-    }
-
-    /// Returns the changes in the form that the HTTP API sends.
-    pub(crate) fn told(mut self) -> impl Stream<Item = exact::WatchEvent> {
-        poll_fn(move |cx| self.events.poll_recv(cx))
     }
 }
 
@@ -180,50 +166,4 @@ async fn forward<T>(events: Vec<T>, subscriber: &mpsc::Sender<T>) -> Option<()> 
         subscriber.send(event).await.ok()?;
     }
     Some(())
-}
-
-/// Sends the current state of the changed keys. Returns `None` if the subscriber was dropped or the node has
-/// stopped.
-async fn changed(
-    node: &NodeHandle,
-    changes: &[Change],
-    subscriber: &mpsc::Sender<exact::WatchEvent>,
-) -> Option<()> {
-    for slice in changes.chunks(SLICE) {
-        let slice = slice.to_vec();
-        let events = node.call(move |driver| driver.listener.events(&slice, &driver.engine)).await.ok()?;
-        forward(events, subscriber).await?;
-    }
-    Some(())
-}
-
-/// Sends a snapshot of the matching entries. Only the last event carries the resume ID `place`, so that a
-/// subscriber cannot resume after an incomplete snapshot.
-async fn everything(
-    node: &NodeHandle,
-    prefix: &str,
-    place: &str,
-    subscriber: &mpsc::Sender<exact::WatchEvent>,
-) -> Option<()> {
-    let mut after = None;
-    loop {
-        let (entries, next) = node.page(prefix, after, SLICE).await.ok()?;
-        let entries = entries.into_iter().map(|entry| exact::WatchEvent {
-            id: None,
-            at_us: entry.stamp_us.unwrap_or_default(),
-            from: entry.author.clone().filter(|author| author != node.id()),
-            key: entry.key.clone(),
-            kind: entry.kind,
-            entry: Some(entry),
-        });
-        let mut events: Vec<exact::WatchEvent> = entries.collect();
-        if let (None, Some(last)) = (&next, events.last_mut()) {
-            last.id = Some(place.to_owned());
-        }
-        forward(events, subscriber).await?;
-        if next.is_none() {
-            return Some(());
-        }
-        after = next;
-    }
 }

@@ -1,16 +1,29 @@
 //! The result of a read, which several blocked requests can share.
 
-use super::index::{self, Index};
+use super::index::{self, Index, Mismatches};
+use super::listing::Listing;
+use crate::read::{Interrupted, Reader};
+use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use serde_json::Value;
+use std::sync::Arc;
 
 #[derive(Debug, Clone)]
 pub(super) struct Answer {
     pub(super) fingerprint: u32,
-    /// The content type and the body, or `None` if no key matched.
-    content: Option<(&'static str, Bytes)>,
+    content: Content,
+}
+
+#[derive(Debug, Clone)]
+enum Content {
+    /// No key matched.
+    NotFound,
+    Json(Bytes),
+    Raw(Bytes),
+    /// A listing that is too large to keep in memory. Each response reads it again.
+    Streamed(Listing),
 }
 
 impl Answer {
@@ -25,23 +38,42 @@ impl Answer {
     }
 
     fn json_text(fingerprint: u32, body: String) -> Self {
-        Self { fingerprint, content: Some(("application/json", body.into())) }
+        Self { fingerprint, content: Content::Json(body.into()) }
     }
 
     pub(super) fn raw(fingerprint: u32, body: Vec<u8>) -> Self {
-        Self { fingerprint, content: Some(("application/octet-stream", body.into())) }
+        Self { fingerprint, content: Content::Raw(body.into()) }
     }
 
     pub(super) fn not_found(fingerprint: u32) -> Self {
-        Self { fingerprint, content: None }
+        Self { fingerprint, content: Content::NotFound }
     }
 
-    /// Returns the response for a client that sent the index `known`.
-    pub(super) fn respond(self, known: Option<Index>) -> Response {
-        let index = known.map_or(Index::first(self.fingerprint), |known| known.next(self.fingerprint));
+    pub(super) async fn of_listing(listing: &Listing, reader: &Reader) -> Result<Self, Interrupted> {
+        let summary = listing.summarize(reader).await?;
+        if !summary.is_found {
+            return Ok(Self::not_found(summary.fingerprint));
+        }
+        let content = match summary.body {
+            Some(body) => Content::Json(body.into()),
+            None => Content::Streamed(listing.clone()),
+        };
+        Ok(Self { fingerprint: summary.fingerprint, content })
+    }
+
+    /// Returns the response for the client that `reader` belongs to.
+    pub(super) fn respond(self, index: Index, reader: &Reader, mismatches: &Arc<Mismatches>) -> Response {
+        let json = [(header::CONTENT_TYPE, "application/json")];
         let mut response = match self.content {
-            Some((kind, body)) => ([(header::CONTENT_TYPE, kind)], body).into_response(),
-            None => StatusCode::NOT_FOUND.into_response(),
+            Content::NotFound => StatusCode::NOT_FOUND.into_response(),
+            Content::Json(body) => (json, body).into_response(),
+            Content::Raw(body) => {
+                ([(header::CONTENT_TYPE, "application/octet-stream")], body).into_response()
+            }
+            Content::Streamed(listing) => {
+                let chunks = listing.stream(reader, index, mismatches.clone());
+                (json, Body::from_stream(chunks)).into_response()
+            }
         };
         let headers = response.headers_mut();
         headers.insert("x-consul-index", index.get().into());

@@ -7,12 +7,12 @@ use super::answer::Answer;
 use super::context::Context;
 use super::duration;
 use super::error::Error;
-use super::index::Index;
+use super::index::{Index, Mismatches};
 use super::params::Params;
 use super::query::Query;
-use crate::handle::Stopped;
 use crate::http::quota::{Permit, Quota};
-use crate::trust::TokenId;
+use crate::read::{Interrupted, Reader};
+use crate::trust::Credential;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::StreamExt;
@@ -41,6 +41,7 @@ pub(super) struct Blocking {
     /// One permit for each request that may wait.
     permits: Arc<Quota>,
     blocked_max: usize,
+    mismatches: Arc<Mismatches>,
 }
 
 #[derive(Default)]
@@ -62,7 +63,13 @@ struct Blocked<'a> {
 
 impl Blocking {
     pub(super) fn new(context: Arc<Context>, blocked_max: usize) -> Self {
-        Self { context, watchers: Arc::default(), permits: Quota::new(blocked_max), blocked_max }
+        Self {
+            context,
+            watchers: Arc::default(),
+            permits: Quota::new(blocked_max),
+            blocked_max,
+            mismatches: Arc::default(),
+        }
     }
 
     /// Responds to a read. If the request's index is current, waits for a change first.
@@ -70,7 +77,7 @@ impl Blocking {
         &self,
         query: Query,
         params: &Params,
-        token: Option<&TokenId>,
+        reader: &Reader,
     ) -> Result<Response, Error> {
         let wait = params.get("wait").map(|wait| duration::parse("wait", wait)).transpose()?;
         let wait = wait.filter(|wait| !wait.is_zero()).unwrap_or(WAIT_DEFAULT).min(WAIT_MAX);
@@ -81,11 +88,25 @@ impl Blocking {
             }
             self.context.metrics.consistent.inc();
         }
-        let answer = match known.filter(|_| query.can_block()) {
-            Some(known) => self.wait_for_change(query, known.fingerprint(), wait, token).await?,
-            None => query.evaluate(&self.context).await?,
+        if let Some(known) = known
+            && self.mismatches.contains(known)
+        {
+            sleep(OUTDATED_DELAY).await;
+            let answer = query.evaluate(&self.context, reader).await?;
+            let index = known.advance(answer.fingerprint);
+            return Ok(answer.respond(index, reader, &self.mismatches));
+        }
+        let answer = match known {
+            Some(known) if query.can_block() => {
+                self.wait_for_change(query, known.fingerprint(), wait, reader).await?
+            }
+            _ => query.evaluate(&self.context, reader).await?,
         };
-        Ok(answer.respond(known))
+        let index = match known {
+            Some(known) => known.next(answer.fingerprint),
+            None => Index::first(answer.fingerprint),
+        };
+        Ok(answer.respond(index, reader, &self.mismatches))
     }
 
     /// Returns the result once its fingerprint differs from `known`, `wait` has elapsed or the node has left.
@@ -94,10 +115,10 @@ impl Blocking {
         query: Query,
         known: u32,
         wait: Duration,
-        token: Option<&TokenId>,
+        reader: &Reader,
     ) -> Result<Answer, Error> {
         let arrived = Instant::now();
-        let (watcher, mut latest) = self.subscribe(query).await?;
+        let (watcher, mut latest) = self.subscribe(query, reader).await?;
         // The watcher's task may lag behind, and a client must never receive data older than its last read.
         watcher.refresh(&self.context, arrived).await?;
         let differs = |answer: &Option<Answer>| answer.as_ref().is_some_and(|it| it.fingerprint != known);
@@ -106,7 +127,7 @@ impl Blocking {
         }
         // If the client came from a node that was slightly ahead, this node may have caught up by now.
         if !differs(&latest.borrow()) {
-            let _blocked = self.block(token)?;
+            let _blocked = self.block(reader)?;
             tokio::select! {
                 _ = async { latest.wait_for(differs).await.map(drop) } => {}
                 () = sleep_until(arrived + wait) => {}
@@ -124,11 +145,12 @@ impl Blocking {
     async fn subscribe(
         &self,
         query: Query,
-    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<Answer>>), Stopped> {
+        reader: &Reader,
+    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<Answer>>), Interrupted> {
         if let Some(watcher) = self.watchers.lock().get(&query) {
             return Ok((watcher.clone(), watcher.latest.subscribe()));
         }
-        let changes = query.changes(&self.context).await?;
+        let changes = query.changes(reader).await?;
         let mut watchers = self.watchers.lock();
         let watcher = watchers.entry(query.clone()).or_insert_with(|| {
             let watcher =
@@ -140,7 +162,8 @@ impl Blocking {
         Ok((watcher.clone(), watcher.latest.subscribe()))
     }
 
-    fn block(&self, token: Option<&TokenId>) -> Result<Blocked<'_>, Error> {
+    fn block(&self, reader: &Reader) -> Result<Blocked<'_>, Error> {
+        let token = reader.credential().and_then(Credential::token_id);
         let permit = self.permits.acquire(token).ok_or_else(|| {
             let text = format!(
                 "this node has reached its limit of {} blocking queries; retry later or use another node",
@@ -190,7 +213,9 @@ impl Watcher {
             return Ok(());
         }
         let started = Instant::now();
-        let answer = self.query.evaluate(context).await?;
+        // Clients with different tokens share the result. The query names only keys that all of them may read.
+        let reader = Reader::unrestricted(&context.node);
+        let answer = self.query.evaluate(context, &reader).await?;
         *evaluated_at = Some(started);
         self.latest.send_if_modified(|latest| {
             let fingerprint = answer.fingerprint;
@@ -209,5 +234,61 @@ impl Watchers {
 impl Drop for Blocked<'_> {
     fn drop(&mut self) {
         self.gauge.dec();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Node;
+    use crate::consul::keys::Read;
+    use crate::consul::metrics::Metrics;
+    use axum::body::to_bytes;
+
+    /// Starts a recursive read of all keys.
+    async fn list(blocking: &Blocking, index: u64) -> Response {
+        let uri = format!("/v1/kv/?recurse&wait=1ms&index={index}").parse().expect("a URI");
+        let params = Params::parse(&uri).expect("valid parameters");
+        let reader = Reader::unrestricted(&blocking.context.node);
+        let read = Read::parse(String::new(), &params, &reader).expect("a valid read");
+        blocking.read(Query::Keys(read), &params, &reader).await.expect("a response")
+    }
+
+    fn index(response: &Response) -> u64 {
+        response.headers()["x-consul-index"].to_str().expect("text").parse().expect("a number")
+    }
+
+    async fn body(response: Response) -> String {
+        let bytes = to_bytes(response.into_body(), usize::MAX).await.expect("a body");
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    #[tokio::test]
+    async fn index_rises_if_a_change_during_a_streamed_listing_is_undone() {
+        let node = Node::builder().listen("127.0.0.1:0").start().await.expect("the node starts");
+        node.ready().await.expect("the node is running");
+        for number in 0..5 {
+            node.set(&format!("app/{number}"), "x".repeat(60_000)).await.expect("set");
+        }
+        let context = Context {
+            node: node.clone(),
+            cluster: "test".to_owned(),
+            datacenter: "dc1".to_owned(),
+            allows_cas: false,
+            metrics: Metrics::register(&prometheus::Registry::new()),
+        };
+        let blocking = Blocking::new(Arc::new(context), 1);
+
+        let first = list(&blocking, 0).await;
+        let first_index = index(&first);
+        node.set("temporary", 1).await.expect("set");
+        assert!(body(first).await.contains("temporary"));
+        node.delete("temporary").await.expect("delete");
+
+        let second = list(&blocking, first_index).await;
+        let second_index = index(&second);
+        assert!(second_index > first_index);
+        assert!(!body(second).await.contains("temporary"));
+        assert_eq!(index(&list(&blocking, second_index).await), second_index);
     }
 }

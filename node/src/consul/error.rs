@@ -2,6 +2,7 @@
 
 use crate::handle::Stopped;
 use crate::http::frontend::{Rejection, status_of};
+use crate::read::Interrupted;
 use crate::trust::Invalidated;
 use crate::write::ChangeError;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -66,6 +67,15 @@ impl IntoResponse for Error {
 impl From<Stopped> for Error {
     fn from(error: Stopped) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, error)
+    }
+}
+
+impl From<Interrupted> for Error {
+    fn from(error: Interrupted) -> Self {
+        match error {
+            Interrupted::Stopped(error) => error.into(),
+            Interrupted::Invalidated(reason) => reason.into(),
+        }
     }
 }
 

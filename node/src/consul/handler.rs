@@ -7,8 +7,9 @@ use super::params::Params;
 use super::query::Query;
 use super::route::Route;
 use super::{agent, keys, registration, unsupported};
-use crate::http::frontend::{Frontend, Permissions, Reach};
+use crate::http::frontend::{Frontend, Reach};
 use crate::observability::log::warn_once;
+use crate::read::Reader;
 use crate::runtime::gate::Need;
 use crate::trust::{Credential, while_valid};
 use axum::Json;
@@ -70,8 +71,8 @@ impl Handler {
         }
         unsupported::check_scope(&params, &context.datacenter)?;
         let node = &context.node.with_author(permissions.name());
-        let Permissions { scope, credential, .. } = permissions;
-        let credential = credential.as_ref();
+        let reader = &permissions.reader(node);
+        let credential = reader.credential();
         Ok(match route {
             Route::Key(name) if head.method == Method::PUT => {
                 Json(keys::put(context, node, &name, &params, &receive(body, credential).await?).await?)
@@ -81,9 +82,9 @@ impl Handler {
                 Json(keys::delete(context, node, &name, &params).await?).into_response()
             }
             Route::Key(name) => {
-                self.read(Query::Keys(keys::Read::parse(name, &params, &scope)?), &params, credential).await?
+                self.read(Query::Keys(keys::Read::parse(name, &params, reader)?), &params, reader).await?
             }
-            Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, credential).await?,
+            Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, reader).await?,
             Route::Agent(view) => {
                 let value = while_valid(credential, agent::read(context, &view)).await??;
                 Json(value).into_response()
@@ -106,14 +107,8 @@ impl Handler {
     }
 
     /// Responds to a read, unless the credential becomes invalid while the request is blocked.
-    async fn read(
-        &self,
-        query: Query,
-        params: &Params,
-        credential: Option<&Credential>,
-    ) -> Result<Response, Error> {
-        let token = credential.and_then(Credential::token_id);
-        while_valid(credential, self.blocking.read(query, params, token)).await?
+    async fn read(&self, query: Query, params: &Params, reader: &Reader) -> Result<Response, Error> {
+        while_valid(reader.credential(), self.blocking.read(query, params, reader)).await?
     }
 }
 

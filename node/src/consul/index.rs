@@ -2,18 +2,61 @@
 //!
 //! Consul's index is a position in its Raft log. Here it is `step × 2³² + fingerprint`. The fingerprint is a hash of the
 //! response, so it is equal on all nodes that have the same data. The step is one more than in the client's previous
-//! index, so the index rises for a client that sends it back. A node therefore keeps no state, and a client can move
-//! between nodes or outlive a restart.
+//! index, so the index rises for a client that sends it back. A node therefore keeps no state for a client, which can
+//! move between nodes or outlive a restart.
 
 use super::error::Error;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_64_with_seed};
 
 /// The largest step. It keeps the index below 10¹⁴, which JavaScript and Lua represent and print exactly.
 const STEP_MAX: u64 = (1 << 14) - 1;
 
+/// Maximum number of indexes in [`Mismatches`]. A client usually sends its index back immediately.
+const MISMATCHES_MAX: usize = 1_024;
+
 /// Returns the fingerprint of the content at a path. Nodes of different versions must agree on it.
 pub(super) fn fingerprint(path: &str, content: &[u8]) -> u32 {
     xxh3_64_with_seed(content, xxh3_64(path.as_bytes())) as u32
+}
+
+/// Computes the [`fingerprint`] of content that arrives in parts.
+pub(super) struct Fingerprinter(Box<Xxh3>);
+
+impl Fingerprinter {
+    pub(super) fn new(path: &str) -> Self {
+        Self(Box::new(Xxh3::with_seed(xxh3_64(path.as_bytes()))))
+    }
+
+    pub(super) fn update(&mut self, part: &[u8]) {
+        self.0.update(part);
+    }
+
+    pub(super) fn finish(&self) -> u32 {
+        self.0.digest() as u32
+    }
+}
+
+/// The latest indexes that were sent with a newer body, because keys changed while a listing was streamed.
+///
+/// A query with such an index must not block. If the change has been undone, the index is current but the client's data
+/// is not.
+#[derive(Default)]
+pub(super) struct Mismatches(Mutex<VecDeque<Index>>);
+
+impl Mismatches {
+    pub(super) fn insert(&self, index: Index) {
+        let mut indexes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if indexes.len() == MISMATCHES_MAX {
+            indexes.pop_front();
+        }
+        indexes.push_back(index);
+    }
+
+    pub(super) fn contains(&self, index: Index) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&index)
+    }
 }
 
 /// An index. It is never 0.
@@ -45,11 +88,12 @@ impl Index {
 
     /// Returns the index to send to the client that sent this one.
     pub(super) fn next(self, fingerprint: u32) -> Self {
-        if fingerprint == self.fingerprint() {
-            self
-        } else {
-            Self::at((self.0 >> 32) % STEP_MAX + 1, fingerprint)
-        }
+        if fingerprint == self.fingerprint() { self } else { self.advance(fingerprint) }
+    }
+
+    /// Returns the index of the following step, even if the fingerprint is unchanged.
+    pub(super) fn advance(self, fingerprint: u32) -> Self {
+        Self::at((self.0 >> 32) % STEP_MAX + 1, fingerprint)
     }
 
     pub(super) fn get(self) -> u64 {
@@ -72,6 +116,19 @@ mod tests {
         }
         assert_eq!(index.next(index.fingerprint()), index);
         assert_eq!(index.next(0), Index::first(0));
+    }
+
+    /// Released nodes hash a listing in one piece.
+    #[test]
+    fn fingerprint_does_not_depend_on_how_content_is_split() {
+        for length in [0, 10, 200, 250, 5_000] {
+            let content: Vec<u8> = (0..=u8::MAX).cycle().take(length).collect();
+            let mut fingerprinter = Fingerprinter::new("/v1/kv/");
+            for part in content.chunks(7) {
+                fingerprinter.update(part);
+            }
+            assert_eq!(fingerprinter.finish(), fingerprint("/v1/kv/", &content), "{length}");
+        }
     }
 
     #[test]

@@ -35,6 +35,8 @@ mod answer;
 mod index;
 // Endpoints
 mod keys;
+mod listing;
+mod item;
 mod catalog;
 mod health;
 mod agent;
@@ -42,7 +44,6 @@ mod registration;
 mod objects;
 // Shared state
 mod context;
-mod store;
 mod metrics;
 
 use crate::handle::NodeHandle;

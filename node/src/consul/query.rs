@@ -7,7 +7,7 @@ use super::objects::{Cluster, Filter};
 use super::params::Params;
 use super::route::View;
 use super::{catalog, health, keys};
-use crate::handle::Stopped;
+use crate::read::{Interrupted, Reader};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use serde_json::json;
@@ -31,9 +31,9 @@ impl Query {
         !matches!(self, Self::Cluster(View::Datacenters, _))
     }
 
-    pub(super) async fn evaluate(&self, context: &Context) -> Result<Answer, Error> {
+    pub(super) async fn evaluate(&self, context: &Context, reader: &Reader) -> Result<Answer, Error> {
         let (view, filter) = match self {
-            Self::Keys(read) => return Ok(read.evaluate(&context.node).await?),
+            Self::Keys(read) => return Ok(read.evaluate(reader).await?),
             Self::Cluster(view, filter) => (view, filter),
         };
         let snapshot = context.catalog().await?;
@@ -55,10 +55,10 @@ impl Query {
     }
 
     /// Returns a stream that yields whenever the result may have changed since this call.
-    pub(super) async fn changes(&self, context: &Context) -> Result<BoxStream<'static, ()>, Stopped> {
+    pub(super) async fn changes(&self, reader: &Reader) -> Result<BoxStream<'static, ()>, Interrupted> {
         Ok(match self {
-            Self::Keys(read) => context.node.key_changes(read.scope()).await?.boxed(),
-            Self::Cluster(..) => context.node.catalog_changes().await?.boxed(),
+            Self::Keys(read) => read.changes(reader).await?.boxed(),
+            Self::Cluster(..) => reader.node().catalog_changes().await?.boxed(),
         })
     }
 }

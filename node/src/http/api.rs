@@ -5,25 +5,25 @@
 
 use super::admission::Admission;
 use super::authentication::Authenticator;
-use super::authorization::{Attributed, Permissions};
+use super::authorization::{Attributed, Permissions, select};
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, QueryString, problem};
 use super::routes::Routes;
-use super::scoped::Redact;
 use super::{cluster, peers, sse};
 use crate::handle::NodeHandle;
 use crate::observability::events::{Preamble, Start};
+use crate::read::{Feed, Reader};
 use crate::runtime::gate::Need;
-use crate::trust::{InvalidTokenId, Scope, TokenId};
+use crate::trust::{InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::response::sse::Event;
 use axum::{Extension, Json};
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{StreamExt, stream};
 use rumormill_api::{
     CodeBody, CodeView, ExtendedIncidentList, ExtendedStatus, IncidentList, JoinBody, JoiningView,
     MemberList, MinuteList, Problem, RevokeBody, Role, StatusView, WatchEvent, exact,
@@ -72,11 +72,8 @@ pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static s
 #[utoipa::path(get, path = "/status", tag = "cluster", responses(
     (status = 200, description = "The node's status", body = StatusView),
 ))]
-async fn status(
-    State(node): State<NodeHandle>,
-    Extension(permissions): Extension<Permissions>,
-) -> Result<Json<ExtendedStatus>, Failure> {
-    Ok(Json(node.extended_status().await?.within(&permissions.scope)))
+async fn status(reader: Reader) -> Result<Json<ExtendedStatus>, Failure> {
+    Ok(Json(reader.status().await?))
 }
 
 /// Lists all known members, including this node.
@@ -142,12 +139,8 @@ async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncide
 #[utoipa::path(get, path = "/minutes", tag = "cluster", responses(
     (status = 200, description = "One record per minute, oldest first", body = MinuteList),
 ))]
-async fn minutes(
-    State(node): State<NodeHandle>,
-    Extension(permissions): Extension<Permissions>,
-) -> Result<Json<MinuteList>, Failure> {
-    let minutes = node.call(|driver| driver.listener.minutes.all()).await?;
-    Ok(Json(MinuteList { minutes }.within(&permissions.scope)))
+async fn minutes(reader: Reader) -> Result<Json<MinuteList>, Failure> {
+    Ok(Json(reader.minutes().await?))
 }
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.
@@ -219,57 +212,34 @@ struct WatchQuery {
     (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
 ))]
 async fn watch(
-    State(node): State<NodeHandle>,
+    reader: Reader,
     headers: HeaderMap,
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
     QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
 ) -> Result<Response, Failure> {
-    let prefixes = permissions.narrow(&prefix)?;
+    let selection = select(&reader, &prefix)?;
     let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let start = header.or(last_event_id).map_or(Start::Now, Start::After);
     if matches!(start, Start::After(_)) {
-        node.pass_gate().await?;
+        reader.node().pass_gate().await?;
     }
-    let (told, events) = node.watch_from(common_prefix(&prefixes), start).await?;
-    let reset = || Event::default().event("reset").data("{}");
-    let (first, pending) = match told {
-        Preamble::Nothing => (None, None),
-        Preamble::Place(place) => (Some(Event::default().id(place)), None),
+    let feed = Feed::start(reader, selection, start).await?;
+    let first = preamble_event(feed.preamble());
+    let events = stream::iter(first).chain(feed.into_stream().map(line));
+    Ok(sse::respond(events, permissions, &admission))
+}
+
+fn preamble_event(preamble: &Preamble) -> Option<Event> {
+    let reset = Event::default().event("reset").data("{}");
+    match preamble {
+        Preamble::Nothing => None,
+        Preamble::Place(place) => Some(Event::default().id(place)),
         // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
         // is empty.
-        Preamble::Everything { place, is_empty: true } => (Some(reset().id(place)), None),
-        Preamble::Everything { .. } => (None, Some(reset())),
-    };
-    let events = visible(pending, events.told(), permissions.scope.clone());
-    Ok(sse::respond(stream::iter(first).chain(events), permissions, &admission))
-}
-
-/// Returns the longest prefix that all strings in a sorted list share.
-fn common_prefix(sorted: &[String]) -> &str {
-    let (Some(first), Some(last)) = (sorted.first(), sorted.last()) else { return "" };
-    let shared = first.chars().zip(last.chars()).take_while(|(a, b)| a == b);
-    &first[..shared.map(|(a, _)| a.len_utf8()).sum::<usize>()]
-}
-
-/// Returns `pending`, followed by the events for keys in `scope`.
-///
-/// In a snapshot, only the last event has an ID, which marks the snapshot as complete. That event may be outside the
-/// scope. Each event without an ID is therefore delayed until the next one, so that it can take the ID instead.
-fn visible(
-    mut pending: Option<Event>,
-    events: impl Stream<Item = exact::WatchEvent>,
-    scope: Scope,
-) -> impl Stream<Item = Event> {
-    events.flat_map(move |event| {
-        let ready = match (scope.contains(&event.key), &event.id) {
-            (true, Some(_)) => [pending.take(), Some(line(event))],
-            (true, None) => [pending.replace(line(event)), None],
-            (false, Some(id)) => [pending.take().map(|last| last.id(id)), None],
-            (false, None) => [None, None],
-        };
-        stream::iter(ready.into_iter().flatten())
-    })
+        Preamble::Everything { place, is_empty: true } => Some(reset.id(place)),
+        Preamble::Everything { .. } => Some(reset),
+    }
 }
 
 fn line(event: exact::WatchEvent) -> Event {

@@ -11,6 +11,7 @@ use super::origin::{Access, ClientKind, Refusal};
 use super::problem::Failure;
 use super::upgrade::Upgrade;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
+use crate::read::Interrupted;
 use crate::runtime::clock;
 use crate::trust::tls::{Binding, FIRST_BYTE};
 use crate::trust::{BadToken, Claims, Invalidated, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
@@ -194,6 +195,15 @@ impl Authenticator {
             token: Some(token),
             is_new,
         })
+    }
+}
+
+impl From<Interrupted> for Failure {
+    fn from(error: Interrupted) -> Self {
+        match error {
+            Interrupted::Stopped(error) => error.into(),
+            Interrupted::Invalidated(reason) => reason.into(),
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 use super::policy::Clients;
 use super::problem::{Failure, problem};
 use crate::handle::NodeHandle;
+use crate::read::{Reader, Selection};
 use crate::trust::{Credential, Scope, TokenId};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -33,9 +34,9 @@ pub(crate) struct Permissions {
     /// The name of the client's token.
     pub(super) name: Option<Arc<str>>,
     /// The keys that the client may access.
-    pub(crate) scope: Scope,
+    pub(super) scope: Scope,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
-    pub(crate) credential: Option<Credential>,
+    pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
     pub(super) has_key: bool,
     /// The client's token, if it used one.
@@ -104,15 +105,9 @@ impl Permissions {
         self.check(Clients::Role(Role::Write), Reach::Unlimited).is_ok()
     }
 
-    /// Returns the prefixes to read for a listing or a watch of `prefix`. Fails if there are none, because an empty
-    /// result would suggest that no such key exists.
-    pub(super) fn narrow(&self, prefix: &str) -> Result<Vec<String>, Failure> {
-        let prefixes = self.scope.narrow(prefix);
-        if prefixes.is_empty() {
-            Err(self.outside_scope("the requested keys are outside the token's scope"))
-        } else {
-            Ok(prefixes)
-        }
+    /// Returns a reader with the client's scope and credential.
+    pub(crate) fn reader(&self, node: &NodeHandle) -> Reader {
+        Reader::new(node.clone(), self.scope.clone(), self.credential.clone())
     }
 
     /// Checks the client's role and scope. Every request on every port passes through this method.
@@ -142,19 +137,29 @@ impl Permissions {
         }
         match reach {
             Reach::Key(key) if !self.scope.contains(key) => {
-                Err(self.outside_scope("the key is outside the token's scope"))
+                Err(outside_scope(&self.scope, "the key is outside the token's scope"))
             }
             Reach::Unlimited if self.scope.is_limited() => {
-                Err(self.outside_scope("this request requires a token without a scope"))
+                Err(outside_scope(&self.scope, "this request requires a token without a scope"))
             }
             _ => Ok(()),
         }
     }
+}
 
-    fn outside_scope(&self, what: &str) -> Failure {
-        let detail = format!("{what}; the token is limited to {}", self.scope);
-        problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail)
+/// Returns the keys for a listing or a watch of `prefix`. Fails if the scope excludes all of them, because an empty
+/// result would suggest that no such key exists.
+pub(super) fn select(reader: &Reader, prefix: &str) -> Result<Selection, Failure> {
+    let selection = reader.select(prefix);
+    if selection.is_empty() {
+        return Err(outside_scope(reader.scope(), "the requested keys are outside the token's scope"));
     }
+    Ok(selection)
+}
+
+fn outside_scope(scope: &Scope, what: &str) -> Failure {
+    let detail = format!("{what}; the token is limited to {scope}");
+    problem(StatusCode::FORBIDDEN, "scope", "Outside the token's scope", detail)
 }
 
 /// Returns the reach of an observer's query.
@@ -171,6 +176,15 @@ fn reach_of_query(query: &PeerQuery) -> Reach<'_> {
         | PeerQuery::Minutes
         | PeerQuery::ZoneTag
         | PeerQuery::Seen { .. } => Reach::Filtered,
+    }
+}
+
+impl FromRequestParts<NodeHandle> for Reader {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {
+        let permissions: &Permissions = parts.extensions.get().expect("the middleware adds the permissions");
+        Ok(permissions.reader(node))
     }
 }
 

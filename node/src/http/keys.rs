@@ -3,25 +3,22 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::{Attributed, Permissions};
+use super::authorization::{Attributed, select};
 use super::condition::{ReadPreconditions, WritePrecondition, tagged};
 use super::policy::{Policy, ScopeRule};
 use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
 use super::routes::Routes;
-use super::{peers, scoped};
-use crate::handle::{NodeHandle, SLICE, Stopped};
-use crate::runtime::convert::{self, Entry, ExtendedEntry};
+use super::{listing, peers};
+use crate::handle::NodeHandle;
+use crate::read::{Reader, Scan};
+use crate::runtime::convert::{Entry, ExtendedEntry};
 use crate::runtime::gate::Need;
-use crate::trust::{Credential, while_valid};
 use crate::write::{ChangeError, Checked, Condition};
-use axum::body::Body;
+use axum::Json;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
-use futures_util::{Stream, StreamExt, stream};
 use rumormill_api::exact;
-use rumormill_api::http::KeyPage;
 use rumormill_api::{
     CounterBody, CounterView, DeleteView, EntryExtension, EntryView, KeyList, Role, SeenView, SetBody,
     SetChange, SetChanged, SetKind, SetView,
@@ -147,67 +144,21 @@ async fn write(
     (status = 200, description = "The entries, sorted by the bytes of their keys", body = KeyList),
 ))]
 async fn keys(
-    State(node): State<NodeHandle>,
-    Extension(permissions): Extension<Permissions>,
+    reader: Reader,
     QueryString(KeysQuery { prefix, limit, after }): QueryString<KeysQuery>,
 ) -> Result<Response, Failure> {
     if limit.is_some_and(|limit| !(1..=PAGE_MAX).contains(&limit)) {
         let detail = format!("limit must be 1 to {PAGE_MAX}; omit it to list all keys");
         return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
     }
-    let count = limit.map_or(SLICE, |limit| limit as usize);
-    let prefixes = permissions.narrow(&prefix)?;
-    let (keys, next) = page(&node, &prefixes, after, count).await?;
-    if limit.is_some() || next.is_none() {
-        return Ok(Json(KeyPage::new(keys, next)).into_response());
+    let mut scan = Scan::new(&reader, select(&reader, &prefix)?);
+    if let Some(after) = after {
+        scan = scan.after(after);
     }
-    Ok((
-        [(header::CONTENT_TYPE, "application/json")],
-        Body::from_stream(all(node, permissions.credential, prefixes, keys, next)),
-    )
-        .into_response())
-}
-
-async fn page(
-    node: &NodeHandle,
-    prefixes: &[String],
-    after: Option<String>,
-    limit: usize,
-) -> Result<(Vec<ExtendedEntry>, Option<String>), Stopped> {
-    scoped::page(node, prefixes, after, limit, convert::extended, |entry| &entry.base.key).await
-}
-
-/// Streams a [`KeyList`] of all matching keys as JSON, starting with `keys` and continuing from the cursor
-/// `next`.
-fn all(
-    node: NodeHandle,
-    credential: Option<Credential>,
-    prefixes: Vec<String>,
-    keys: Vec<ExtendedEntry>,
-    next: Option<String>,
-) -> impl Stream<Item = Result<Vec<u8>, axum::BoxError>> {
-    let begun = stream::iter([Ok(text(&keys, "{\"keys\":["))]);
-    let rest = stream::try_unfold(next, move |next| {
-        let (node, prefixes) = (node.clone(), prefixes.clone());
-        let credential = credential.clone();
-        async move {
-            let Some(after) = next else { return Ok(None) };
-            let (keys, next) =
-                while_valid(credential.as_ref(), page(&node, &prefixes, Some(after), SLICE)).await??;
-            let mut text = if keys.is_empty() { Vec::new() } else { text(&keys, ",") };
-            if next.is_none() {
-                text.extend(b"]}");
-            }
-            Ok(Some((text, next)))
-        }
-    });
-    begun.chain(rest)
-}
-
-/// Encodes entries as JSON array items without the brackets, preceded by `before`.
-fn text(keys: &[ExtendedEntry], before: &str) -> Vec<u8> {
-    let list = serde_json::to_vec(keys).expect("entries always encode");
-    [before.as_bytes(), &list[1..list.len() - 1]].concat()
+    if let Some(limit) = limit {
+        scan = scan.limit(limit as usize);
+    }
+    Ok(listing::respond(scan).await?)
 }
 
 /// Reads a key.
@@ -220,16 +171,9 @@ fn text(keys: &[ExtendedEntry], before: &str) -> Vec<u8> {
     (status = 412, description = "The entry's version does not match If-Match"),
     (status = 404, description = "The key does not exist"),
 ))]
-async fn key(
-    State(node): State<NodeHandle>,
-    Named(key): Named,
-    known: ReadPreconditions,
-) -> Result<Response, Failure> {
-    let name = Key::new(&key)?;
-    let read = node.call(move |driver| {
-        convert::entry(&driver.engine, &name).map(|entry| convert::extended(&driver.engine, entry))
-    });
-    let entry = read.await?.ok_or_else(|| no_such_key(&key))?;
+async fn key(reader: Reader, Named(key): Named, known: ReadPreconditions) -> Result<Response, Failure> {
+    let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
+    let entry = entry.ok_or_else(|| no_such_key(&key))?;
     known.answer(&entry.base, Json(&entry))
 }
 
@@ -308,8 +252,8 @@ async fn delete_key(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn counter(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<CounterView>, Failure> {
-    let entry = entry_of(&node, &name, Kind::Counter).await?;
+async fn counter(reader: Reader, Named(name): Named) -> Result<Json<CounterView>, Failure> {
+    let entry = entry_of(&reader, &name, Kind::Counter).await?;
     Ok(Json(CounterView { name, value: sum(Some(&entry)) }))
 }
 
@@ -343,8 +287,8 @@ async fn increment(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn set(State(node): State<NodeHandle>, Named(name): Named) -> Result<Json<exact::SetView>, Failure> {
-    let entry = entry_of(&node, &name, Kind::Set).await?;
+async fn set(reader: Reader, Named(name): Named) -> Result<Json<exact::SetView>, Failure> {
+    let entry = entry_of(&reader, &name, Kind::Set).await?;
     let elements = listed(&entry.value).expect("a set's value is the list of its elements");
     Ok(Json(exact::SetView { name, elements }))
 }
@@ -404,22 +348,10 @@ fn sum(entry: Option<&Entry>) -> i64 {
 }
 
 /// Returns the entry of the given kind. Fails if the key is missing or has another kind.
-async fn entry_of(node: &NodeHandle, name: &str, kind: Kind) -> Result<Entry, Failure> {
+pub(super) async fn entry_of(reader: &Reader, name: &str, kind: Kind) -> Result<Entry, Failure> {
     let key = Key::new(name)?;
-    let asked = key.clone();
-    let found = node.call(move |driver| {
-        let wanted = convert::entry_of(&driver.engine, &asked, kind);
-        wanted.or_else(|| convert::entry(&driver.engine, &asked))
-    });
-    match found.await? {
-        Some(entry) if entry.kind == kind => Ok(entry),
-        Some(entry) => Err(WriteError::WrongKind { key, existing: entry.kind }.into()),
-        None => Err(no_such_key(name)),
-    }
-}
-
-/// Returns the entry that an observer's command wrote, for the reply.
-pub(crate) async fn written(node: &NodeHandle, key: &str, kind: Kind) -> Option<Entry> {
-    let key = Key::new(key).ok()?;
-    node.call(move |driver| convert::entry_of(&driver.engine, &key, kind)).await.ok()?
+    let entries: Vec<Entry> = reader.entries(&key).await?;
+    let existing = entries.first().ok_or_else(|| no_such_key(name))?.kind;
+    let wanted = entries.into_iter().find(|entry| entry.kind == kind);
+    wanted.ok_or_else(|| WriteError::WrongKind { key, existing }.into())
 }

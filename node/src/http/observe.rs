@@ -6,17 +6,18 @@
 
 use super::authentication::Authenticator;
 use super::authorization::Permissions;
-use super::keys::stored;
+use super::keys::{entry_of, stored};
+use super::pending_queries::{Finished, PendingQueries};
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, problem};
 use super::quota::{Permit, Quota};
 use super::routes::Routes;
-use super::scoped::{self, Redact};
 use super::upgrade::{Socket, close, upgrade};
 use super::{peers, trace};
-use crate::handle::{NodeHandle, SLICE, Stopped};
+use crate::handle::NodeHandle;
 use crate::net::address::{OBSERVE_PATH, is_loopback};
-use crate::observability::events::Subscription;
+use crate::observability::events::{Start, Subscription};
+use crate::read::{Interrupted, Reader, Scan};
 use crate::runtime::convert;
 use crate::runtime::gate::Need;
 use crate::runtime::store_driver::status;
@@ -29,14 +30,13 @@ use bytes::Bytes;
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use rumormill_api::exact::{Command, EntryView, Reply, ServerMessage, TimedRequest};
 use rumormill_api::{ArrivalRequest, FactList, Gone, MemberView, OBSERVE_SUBPROTOCOL, Role, StatusView};
-use rumormill_core::store::{Key, VALUE_BYTES_MAX};
-use rumormill_core::{Address, CloseCode, Kind, NodeId, TraceRecord};
+use rumormill_core::store::VALUE_BYTES_MAX;
+use rumormill_core::{Address, CloseCode, NodeId, TraceRecord};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::sync::broadcast::{self, error::TryRecvError};
-use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
@@ -117,6 +117,16 @@ enum CloseReason {
     Silent,
     NodeStops,
     BadRequest,
+    Invalidated,
+}
+
+impl From<Interrupted> for CloseReason {
+    fn from(error: Interrupted) -> Self {
+        match error {
+            Interrupted::Stopped(_) => Self::NodeStops,
+            Interrupted::Invalidated(_) => Self::Invalidated,
+        }
+    }
 }
 
 impl CloseReason {
@@ -127,6 +137,7 @@ impl CloseReason {
             Self::Silent => "the observer did not respond to pings",
             Self::NodeStops => "the node is stopping",
             Self::BadRequest => "the observer sent an invalid request",
+            Self::Invalidated => "the key or token is no longer valid",
         }
     }
 }
@@ -141,7 +152,7 @@ async fn serve(
 ) -> CloseReason {
     let mut observer = match Observer::start(node, socket, authenticator, permissions).await {
         Ok(observer) => observer,
-        Err(Stopped) => return CloseReason::NodeStops,
+        Err(error) => return error.into(),
     };
     let end = match observer.run(badge).await {
         Ok(never) => match never {},
@@ -164,6 +175,7 @@ enum Never {}
 
 struct Observer {
     node: NodeHandle,
+    reader: Reader,
     socket: Socket,
     authenticator: Authenticator,
     permissions: Permissions,
@@ -180,17 +192,14 @@ struct Observer {
     updated: Instant,
     /// The time of the oldest unanswered ping.
     asked: Option<Instant>,
-    /// Queries to other members that are in progress.
-    queries: JoinSet<(u64, Reply)>,
+    queries: PendingQueries,
 }
 
-/// The content of a snapshot or an update.
-struct Snapshot {
+/// The part of a snapshot or an update that describes the node and the cluster.
+struct Overview {
     at_us: u64,
     status: Box<StatusView>,
     members: Vec<MemberView>,
-    entries: Vec<EntryView>,
-    gone: Vec<Gone>,
 }
 
 impl Observer {
@@ -199,8 +208,10 @@ impl Observer {
         socket: Socket,
         authenticator: Authenticator,
         permissions: Permissions,
-    ) -> Result<Self, Stopped> {
-        let ((subscription, trace), fact_count) = node
+    ) -> Result<Self, Interrupted> {
+        let reader = permissions.reader(&node);
+        let subscription = reader.subscribe(&reader.select(""), Start::Now).await?.subscription;
+        let (trace, fact_count) = node
             .call(|driver| {
                 let now = driver.now();
                 (driver.listener.observe(&mut driver.engine, now), driver.engine.state().fact_count())
@@ -208,6 +219,7 @@ impl Observer {
             .await?;
         Ok(Self {
             node: node.with_author(permissions.name()),
+            reader,
             socket,
             authenticator,
             permissions,
@@ -219,7 +231,7 @@ impl Observer {
             passed: BTreeSet::new(),
             updated: Instant::now(),
             asked: None,
-            queries: JoinSet::new(),
+            queries: PendingQueries::new(node.id().clone()),
         })
     }
 
@@ -227,15 +239,7 @@ impl Observer {
         if let Some(token) = self.permissions.token.clone().filter(|_| self.permissions.is_new) {
             self.send_message(&ServerMessage::Token { token, at: None }).await?;
         }
-        let (entries, mut next) = self.entries(None).await?;
-        let Snapshot { at_us, status, members, .. } = self.snapshot(&[]).await?;
-        self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
-        while next.is_some() {
-            let (entries, rest) = self.entries(next).await?;
-            let Snapshot { at_us, status, members, gone, .. } = self.snapshot(&[]).await?;
-            self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
-            next = rest;
-        }
+        self.send_snapshot(badge).await?;
         let mut ping = interval(PING_INTERVAL);
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -266,8 +270,10 @@ impl Observer {
                     self.asked = None;
                     self.receive(message).await?;
                 }
-                Some(Ok((id, reply))) = self.queries.join_next() => {
-                    self.send_message(&ServerMessage::Answer { id, reply }).await?;
+                Some(Finished { id, reply, turn }) = self.queries.next() => {
+                    let message = encode(&ServerMessage::Answer { id, reply });
+                    self.send(message).await?;
+                    drop(turn);
                 }
                 () = &mut stopping => return Err(CloseReason::NodeStops),
             }
@@ -280,49 +286,52 @@ impl Observer {
             return Ok(());
         }
         self.updated = Instant::now();
-        let changed: Vec<(Key, Kind)> = changes
-            .keys
-            .into_keys()
-            .filter(|(key, _)| self.permissions.scope.contains(key.as_str()))
-            .collect();
-        let (first, rest) = changed.split_at(changed.len().min(SLICE));
-        for slice in [first].into_iter().chain(rest.chunks(SLICE)) {
-            let Snapshot { at_us, status, members, entries, gone } = self.snapshot(slice).await?;
-            self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await?;
+        let mut changed = changes.keys.into_values().collect();
+        loop {
+            let mut entries = Vec::new();
+            let mut gone = Vec::new();
+            for event in self.reader.page_of_changes(&mut changed).await? {
+                match event.entry {
+                    Some(entry) => entries.push(entry),
+                    None => gone.push(Gone { key: event.key, kind: event.kind }),
+                }
+            }
+            self.send_update(entries, gone).await?;
+            if changed.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Sends the first page of entries as a snapshot, and each further page as an update.
+    async fn send_snapshot(&mut self, badge: Option<String>) -> Result<(), CloseReason> {
+        let mut scan = Scan::new(&self.reader, self.reader.select(""));
+        let entries = scan.next_page().await?;
+        let Overview { at_us, status, members } = self.overview().await?;
+        self.send_message(&ServerMessage::Snapshot { at_us, status, members, entries, badge }).await?;
+        while !scan.is_done() {
+            let entries = scan.next_page().await?;
+            self.send_update(entries, Vec::new()).await?;
         }
         Ok(())
     }
 
-    /// Returns one batch of entries and the cursor for the next.
-    async fn entries(
-        &mut self,
-        after: Option<String>,
-    ) -> Result<(Vec<EntryView>, Option<String>), CloseReason> {
-        let prefixes = self.permissions.scope.narrow("");
-        let page = scoped::page(&self.node, &prefixes, after, SLICE, |_, entry| entry, |entry| &entry.key);
-        page.await.map_err(|Stopped| CloseReason::NodeStops)
+    async fn send_update(&mut self, entries: Vec<EntryView>, gone: Vec<Gone>) -> Result<(), CloseReason> {
+        let Overview { at_us, status, members } = self.overview().await?;
+        self.send_message(&ServerMessage::Update { at_us, status, members, entries, gone }).await
     }
 
-    /// Reads the node's status, the members that differ from the observer's list, and the entries for
-    /// `changed`.
-    async fn snapshot(&mut self, changed: &[(Key, Kind)]) -> Result<Snapshot, CloseReason> {
-        let (changed, scope) = (changed.to_vec(), self.permissions.scope.clone());
-        let mut look = self
-            .node
-            .call(move |driver| {
-                let (entries, gone) = convert::changed(&driver.engine, changed.into_iter());
-                Snapshot {
-                    at_us: driver.engine.state().unix(driver.now()).as_micros(),
-                    status: Box::new(status(driver).within(&scope)),
-                    members: convert::members(&driver.engine, driver.now()),
-                    entries,
-                    gone,
-                }
-            })
-            .await
-            .map_err(|Stopped| CloseReason::NodeStops)?;
-        look.members.retain(|member| self.members.get(&member.id) != Some(member));
-        for member in &look.members {
+    /// Reads the node's status, and the members that differ from the observer's list.
+    async fn overview(&mut self) -> Result<Overview, Interrupted> {
+        let read = self.node.call(|driver| Overview {
+            at_us: driver.engine.state().unix(driver.now()).as_micros(),
+            status: Box::new(status(driver)),
+            members: convert::members(&driver.engine, driver.now()),
+        });
+        let mut overview = read.await?;
+        *overview.status = self.reader.redact(*overview.status)?;
+        overview.members.retain(|member| self.members.get(&member.id) != Some(member));
+        for member in &overview.members {
             let before = self.members.insert(member.id.clone(), member.clone());
             let is_active = member.status.is_active();
             let is_same = |before: MemberView| {
@@ -333,7 +342,7 @@ impl Observer {
                 self.has_new = true;
             }
         }
-        Ok(look)
+        Ok(overview)
     }
 
     /// Sends failover tokens for other members to an observer that authenticated with a token, so that it can
@@ -388,7 +397,7 @@ impl Observer {
     }
 
     async fn send_records(&mut self, records: Vec<TraceRecord>, dropped: u64) -> Result<(), CloseReason> {
-        let records = records.within(&self.permissions.scope);
+        let records = self.reader.redact(records)?;
         if records.is_empty() && dropped == 0 {
             return Ok(());
         }
@@ -403,10 +412,8 @@ impl Observer {
         enum FactMessage {
             Trace { facts: FactList, records: [(); 0], dropped: u64 },
         }
-        let next = trace::facts_after(&self.node, self.fact_count).await;
-        let (facts, count) = next.map_err(|Stopped| CloseReason::NodeStops)?;
+        let (facts, count) = trace::facts_after(&self.reader, self.fact_count).await?;
         self.fact_count = count;
-        let facts = facts.within(&self.permissions.scope);
         if facts.records.is_empty() {
             return Ok(());
         }
@@ -437,20 +444,18 @@ impl Observer {
                             too_many_queries()
                         }
                         Command::Query { at, query } => {
-                            let (node, scope) = (self.node.clone(), self.permissions.scope.clone());
-                            self.queries.spawn(async move {
-                                (id, peers::query(&node, &at, query, role, &scope).await)
-                            });
+                            let reader = self.reader.clone();
+                            self.queries
+                                .spawn(id, &at, |turn| peers::query(reader, at.clone(), query, role, turn));
                             return Ok(());
                         }
                         Command::Configure { at, changes } => {
-                            let node = self.node.clone();
-                            self.queries.spawn(async move {
-                                (id, peers::configure(&node, &at, changes, role).await)
-                            });
+                            let reader = self.reader.clone();
+                            self.queries
+                                .spawn(id, &at, |_| peers::configure(reader, at.clone(), changes, role));
                             return Ok(());
                         }
-                        ask => answer(&self.node.clone(), ask, ttl_ms.map(Duration::from_millis)).await,
+                        ask => answer(&self.node, &self.reader, ask, ttl_ms.map(Duration::from_millis)).await,
                     };
                     // An observer that has the response to a write also knows the write's identity.
                     self.send_facts().await?;
@@ -470,11 +475,13 @@ impl Observer {
     }
 
     async fn query_arrival(&mut self, request: ArrivalRequest) -> Result<(), CloseReason> {
-        let (id, node) = (request.id, self.node.clone());
+        let id = request.id;
         if self.queries.len() >= QUERIES_MAX {
             return self.send_message(&ServerMessage::Answer { id, reply: too_many_queries() }).await;
         }
-        self.queries.spawn(async move { (id, peers::applied(&node, request, Role::Read).await) });
+        let at = request.at.clone();
+        let reader = self.reader.clone();
+        self.queries.spawn(id, &at, |_| peers::applied(reader, request));
         Ok(())
     }
 
@@ -518,7 +525,7 @@ async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
 }
 
 /// Executes an observer's write command.
-async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply {
+async fn answer(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Duration>) -> Reply {
     let (key, kind) = (ask.key(), ask.kind());
     let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
     let changed = match written.await {
@@ -526,7 +533,7 @@ async fn answer(node: &NodeHandle, ask: Command, ttl: Option<Duration>) -> Reply
         Err(why) => return Reply::Refused(why.to_string()),
     };
     let entry = match kind {
-        Some(kind) => super::keys::written(node, key, kind).await,
+        Some(kind) => entry_of(reader, key, kind).await.ok(),
         None => None,
     };
     entry.map_or(Reply::Gone { changed }, Reply::Done)

@@ -2,15 +2,13 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::Permissions;
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, QueryString};
 use super::routes::Routes;
-use super::scoped::Redact;
-use crate::handle::{NodeHandle, Stopped};
+use crate::client::query_value;
+use crate::read::{Interrupted, Reader};
 use crate::runtime::gate::Need;
-use axum::extract::State;
-use axum::{Extension, Json};
+use axum::Json;
 use rumormill_api::{FactList, Role};
 use rumormill_core::store::{Fact, FactRecord};
 use rumormill_core::{Instant, Store, TraceRecord};
@@ -41,11 +39,10 @@ struct TraceQuery {
     (status = 200, description = "Trace records, in the format that observers and the simulator use", body = Vec<Object>),
 ))]
 async fn trace(
-    State(node): State<NodeHandle>,
-    Extension(permissions): Extension<Permissions>,
+    reader: Reader,
     QueryString(TraceQuery { after_us }): QueryString<TraceQuery>,
 ) -> Result<Json<Vec<TraceRecord>>, Failure> {
-    let mut records = node.trace().await?.within(&permissions.scope);
+    let mut records = reader.trace().await?;
     records.retain(|record| after_us.is_none_or(|after_us| record.at.as_micros() > after_us));
     Ok(Json(records))
 }
@@ -64,6 +61,21 @@ pub(super) struct FactQuery {
 }
 
 impl FactQuery {
+    /// Returns the query string that sends this query to a peer.
+    pub(super) fn encode(&self) -> String {
+        let mut parameters = Vec::new();
+        if let Some(after_us) = self.after_us {
+            parameters.push(format!("after_us={after_us}"));
+        }
+        if let Some(writer) = &self.writer {
+            parameters.push(format!("writer={}", query_value(writer)));
+        }
+        if let Some(sequence) = self.sequence {
+            parameters.push(format!("sequence={sequence}"));
+        }
+        parameters.join("&")
+    }
+
     fn matches(&self, record: &FactRecord) -> bool {
         let writes = match &record.fact {
             Fact::Applied { writer, first, last, .. } => Some((writer, *first..=*last)),
@@ -87,34 +99,30 @@ impl FactQuery {
     (status = 200, description = "The facts, oldest first", body = FactList),
 ))]
 async fn facts(
-    State(node): State<NodeHandle>,
-    Extension(permissions): Extension<Permissions>,
+    reader: Reader,
     QueryString(query): QueryString<FactQuery>,
 ) -> Result<Json<FactList>, Failure> {
-    Ok(Json(matching(&node, query).await?.within(&permissions.scope)))
+    Ok(Json(matching(&reader, query).await?))
 }
 
 /// Returns the node's retained facts that match a query.
-pub(super) async fn matching(node: &NodeHandle, query: FactQuery) -> Result<FactList, Stopped> {
-    node.call(move |driver| {
-        let store = driver.engine.state();
-        list(store, store.facts_after(0).filter(|record| query.matches(record)))
-    })
-    .await
-}
-
-/// Returns the node's retained facts after a time on its clock.
-pub(super) async fn facts_since(node: &NodeHandle, after_us: u64) -> Result<FactList, Stopped> {
-    matching(node, FactQuery { after_us: Some(after_us), ..FactQuery::default() }).await
+pub(super) async fn matching(reader: &Reader, query: FactQuery) -> Result<FactList, Interrupted> {
+    reader
+        .view(move |driver| {
+            let store = driver.engine.state();
+            list(store, store.facts_after(0).filter(|record| query.matches(record)))
+        })
+        .await
 }
 
 /// Returns the facts that follow the first `count` facts, and the new count.
-pub(super) async fn facts_after(node: &NodeHandle, count: u64) -> Result<(FactList, u64), Stopped> {
-    node.call(move |driver| {
+pub(super) async fn facts_after(reader: &Reader, count: u64) -> Result<(FactList, u64), Interrupted> {
+    let read = reader.node().call(move |driver| {
         let store = driver.engine.state();
         (list(store, store.facts_after(count)), store.fact_count())
-    })
-    .await
+    });
+    let (facts, count) = read.await?;
+    Ok((reader.redact(facts)?, count))
 }
 
 fn list<'a>(store: &Store, records: impl Iterator<Item = &'a FactRecord>) -> FactList {

@@ -60,7 +60,8 @@ pub(crate) struct Change {
 /// The subject of a subscription.
 #[derive(Debug)]
 enum Interest {
-    Keys(String),
+    /// The keys that start with one of these prefixes.
+    Keys(Arc<[String]>),
     Members,
 }
 
@@ -106,7 +107,7 @@ impl Subscription {
         let mut changes = self.changes();
         changes.is_any = true;
         match (&self.interest, event, change) {
-            (Interest::Keys(prefix), _, Some(change)) if change.key.as_str().starts_with(prefix) => {
+            (Interest::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
                 changes.keys.insert((change.key.clone(), change.kind), change.clone());
                 self.changed.notify_one();
             }
@@ -144,7 +145,7 @@ pub(crate) struct WatchStart {
     pub(crate) subscription: Arc<Subscription>,
     /// The changes that a resuming watcher has missed.
     pub(crate) missed: Vec<Change>,
-    pub(crate) told: Preamble,
+    pub(crate) preamble: Preamble,
 }
 
 /// The message that a watcher receives before the first event.
@@ -235,40 +236,48 @@ impl Events {
         self.recent.records()
     }
 
-    /// Subscribes to the keys that start with `prefix`.
-    pub(crate) fn watch(&mut self, prefix: &str, start: &Start, engine: &Engine<Store>) -> WatchStart {
-        let subscription = self.subscribe(Interest::Keys(prefix.to_owned()));
+    /// Subscribes to the keys that start with one of `prefixes`.
+    pub(crate) fn watch(
+        &mut self,
+        prefixes: &Arc<[String]>,
+        start: &Start,
+        engine: &Engine<Store>,
+    ) -> WatchStart {
+        let subscription = self.subscribe(Interest::Keys(prefixes.clone()));
         let place = self.id(self.changed);
         let missed = match start {
             Start::Now => {
-                return WatchStart { subscription, missed: Vec::new(), told: Preamble::Place(place) };
+                return WatchStart { subscription, missed: Vec::new(), preamble: Preamble::Place(place) };
             }
             Start::Current => None,
-            Start::After(id) => self.since(id, prefix),
+            Start::After(id) => self.since(id, prefixes),
         };
         let Some(missed) = missed else {
-            let is_empty = convert::page(engine, prefix, None, 1).0.is_empty();
+            let is_empty = !prefixes.iter().any(|prefix| has_key_under(engine.state(), prefix));
             return WatchStart {
                 subscription,
                 missed: Vec::new(),
-                told: Preamble::Everything { place, is_empty },
+                preamble: Preamble::Everything { place, is_empty },
             };
         };
-        WatchStart { subscription, missed, told: Preamble::Nothing }
+        WatchStart { subscription, missed, preamble: Preamble::Nothing }
     }
 
-    /// Converts changes to watch events with resumable IDs.
-    pub(crate) fn events(&self, changes: &[Change], engine: &Engine<Store>) -> Vec<exact::WatchEvent> {
-        let mut events = watch_events(engine, changes);
-        for (event, change) in events.iter_mut().zip(changes) {
-            event.id = Some(self.id(change.number));
+    /// Converts a change to a watch event with the current value and a resumable ID.
+    pub(crate) fn watch_event(&self, change: &Change, engine: &Engine<Store>) -> exact::WatchEvent {
+        exact::WatchEvent {
+            id: Some(self.id(change.number)),
+            at_us: change.at.as_micros(),
+            from: change.from.clone(),
+            key: change.key.as_str().to_owned(),
+            kind: change.kind,
+            entry: convert::entry_of(engine, &change.key, change.kind),
         }
-        events
     }
 
     /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
     /// discarded or the ID is from another process.
-    fn since(&self, id: &str, prefix: &str) -> Option<Vec<Change>> {
+    fn since(&self, id: &str, prefixes: &[String]) -> Option<Vec<Change>> {
         let (life, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok()?;
         let oldest = self.changed - self.changes.len() as u64;
@@ -276,7 +285,7 @@ impl Events {
             return None;
         }
         let missed = self.changes.iter().filter(|change| change.number > number);
-        let missed = missed.filter(|change| change.key.as_str().starts_with(prefix));
+        let missed = missed.filter(|change| has_any_prefix(&change.key, prefixes));
         let keys = missed.map(|change| ((change.key.clone(), change.kind), change.clone())).collect();
         Some(Changes { keys, ..Changes::default() }.in_order())
     }
@@ -322,32 +331,29 @@ impl Events {
         Some(change)
     }
 
-    /// Subscribes to all events. Tracing and status requests stay enabled until the last observer drops its
+    /// Subscribes to the trace. Tracing and status requests stay enabled until the last observer drops its
     /// receiver.
     pub(crate) fn observe(
         &mut self,
         engine: &mut Engine<Store>,
         now: Instant,
-    ) -> (Arc<Subscription>, broadcast::Receiver<TraceRecord>) {
+    ) -> broadcast::Receiver<TraceRecord> {
         let sender = self.observed.get_or_insert_with(|| broadcast::Sender::new(OBSERVED_MAX));
         let receiver = sender.subscribe();
         engine.set_tracing(true);
         self.survey_at.get_or_insert(now);
-        (self.subscribe(Interest::Keys(String::new())), receiver)
+        receiver
     }
 }
 
-/// Returns a watch event with the current value for each change, in order.
-fn watch_events(engine: &Engine<Store>, changed: &[Change]) -> Vec<exact::WatchEvent> {
-    let event = |change: &Change| exact::WatchEvent {
-        id: None,
-        at_us: change.at.as_micros(),
-        from: change.from.clone(),
-        key: change.key.as_str().to_owned(),
-        kind: change.kind,
-        entry: convert::entry_of(engine, &change.key, change.kind),
-    };
-    changed.iter().map(event).collect()
+fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
+    prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
+}
+
+/// Returns `true` if the store has a key that starts with `prefix`.
+fn has_key_under(store: &Store, prefix: &str) -> bool {
+    let first = store.iter_from(prefix).next();
+    first.is_some_and(|entry| entry.key.as_str().starts_with(prefix))
 }
 
 impl Events {

@@ -1,7 +1,7 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{EntryView, Gone, InstanceView, MemberView, ReportView, ServiceView};
+use rumormill_api::{EntryView, InstanceView, MemberView, ReportView, ServiceView};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Report;
 use rumormill_core::{Engine, Instant, Kind, NodeId, State, Store};
@@ -54,58 +54,15 @@ fn report(engine: &Engine<Store>, at: Instant, said: &Report) -> ReportView {
     }
 }
 
-/// Returns one page of the entries whose key starts with `prefix` and sorts after `after`, in key order. If
-/// more than `limit` entries match, it also returns the cursor for the next page. The entries of one key are
-/// never split across pages.
-pub(crate) fn page(
-    engine: &Engine<Store>,
-    prefix: &str,
-    after: Option<&str>,
-    limit: usize,
-) -> (Vec<Entry>, Option<String>) {
-    // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
-    let entries = engine.state().iter_from(after.map_or(prefix, |after| after.max(prefix)));
-    let entries = entries.take_while(|entry| entry.key.as_str().starts_with(prefix));
-    let (mut page, mut last) = (Vec::new(), None);
-    for entry in entries.filter(|entry| after.is_none_or(|after| entry.key.as_str() > after)) {
-        if page.len() >= limit && last.as_ref() != Some(&entry.key) {
-            return (page, last.map(|key: Key| key.as_str().to_owned()));
-        }
-        page.push(view(&entry.key, &entry.reading));
-        last = Some(entry.key);
-    }
-    (page, None)
-}
-
 /// Returns the entry for a key. If concurrent writes gave the key several kinds, the register takes
 /// precedence.
 pub(crate) fn entry(engine: &Engine<Store>, key: &Key) -> Option<Entry> {
     engine.state().get(key).next().map(|reading| view(key, &reading))
 }
 
-/// Returns all entries for a key, ordered by kind.
-pub(crate) fn entries_of(engine: &Engine<Store>, key: &Key) -> Vec<Entry> {
-    engine.state().get(key).map(|reading| view(key, &reading)).collect()
-}
-
 /// Returns the entry of the given kind for a key.
 pub(crate) fn entry_of(engine: &Engine<Store>, key: &Key, kind: Kind) -> Option<Entry> {
     engine.state().get(key).find(|reading| reading.kind() == kind).map(|reading| view(key, &reading))
-}
-
-/// Returns the current entries for `keys`, and the list of those that no longer exist.
-pub(crate) fn changed(
-    engine: &Engine<Store>,
-    keys: impl Iterator<Item = (Key, Kind)>,
-) -> (Vec<Entry>, Vec<Gone>) {
-    let (mut entries, mut gone) = (Vec::new(), Vec::new());
-    for (key, kind) in keys {
-        match entry_of(engine, &key, kind) {
-            Some(entry) => entries.push(entry),
-            None => gone.push(Gone { key: key.as_str().to_owned(), kind }),
-        }
-    }
-    (entries, gone)
 }
 
 /// An entry as the HTTP API sends it, with numbers at full precision.
@@ -132,7 +89,7 @@ pub(crate) fn plain(entry: Entry) -> EntryView {
     EntryView { key, kind, value, author, stamp_us, expires_us, version }
 }
 
-fn view(key: &Key, reading: &Reading<'_>) -> Entry {
+pub(crate) fn view(key: &Key, reading: &Reading<'_>) -> Entry {
     let mut expires_us = None;
     let (value, author, stamp_us) = match reading {
         Reading::Register { value, stamp, author, expires } => {

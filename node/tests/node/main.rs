@@ -15,6 +15,8 @@ mod page;
 mod floods;
 /// Connections that are reserved for other tokens.
 mod reserves;
+/// The size of the pages of large reads.
+mod large_reads;
 /// Checks of the `Origin` and `Host` headers.
 mod access;
 /// Authentication with cluster keys, tokens and certificates.

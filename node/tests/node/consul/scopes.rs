@@ -109,3 +109,15 @@ async fn blocking_queries_with_different_scopes_do_not_share_results() {
     unscoped.write("DELETE", "kv/web/b", "").await;
     assert_eq!(column(&own.await.expect("a response").json(), "/Key"), json!(INSIDE[..3]));
 }
+
+#[tokio::test]
+async fn write_outside_the_scope_does_not_wake_a_blocking_query() {
+    let (unscoped, scoped, _) = start().await;
+    let known = index(&scoped.get("kv/?recurse").await);
+    let query = scoped.spawn_query("kv/?recurse", known);
+    unscoped.blocks(1).await;
+    unscoped.put("kv/other/k", "changed").await;
+    unscoped.put("kv/web/a", "changed").await;
+    query.await.expect("a response");
+    assert_eq!(unscoped.metric("wakeups_total").await, 1);
+}

@@ -1,14 +1,12 @@
-//! Limits responses to the scope of the client's token. `authorization` decides whether a request is allowed at all.
+//! Removes the keys outside a scope from the status, the statistics and the trace.
 
-use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::convert::Entry;
 use crate::trust::Scope;
-use rumormill_api::{ExtendedStatus, FactList, MinuteList, StatusView};
+use rumormill_api::{ExtendedStatus, FactList, MinuteList, StatusView, exact};
 use rumormill_core::store::Fact;
-use rumormill_core::{Engine, Event, Store, TraceEvent, TraceRecord};
+use rumormill_core::{Event, TraceEvent, TraceRecord};
 
 /// Data that can describe keys outside a scope.
-pub(super) trait Redact: Sized {
+pub(crate) trait Redact: Sized {
     /// Removes the names, values and counts of keys that a limited scope does not contain.
     fn redact(&mut self, scope: &Scope);
 
@@ -24,7 +22,9 @@ pub(super) trait Redact: Sized {
 impl Redact for StatusView {
     fn redact(&mut self, _: &Scope) {
         // Counting the keys in the scope would take time proportional to their number.
-        (self.store.keys, self.store.bytes, self.store.repair) = (0, 0, None);
+        self.store.keys = 0;
+        self.store.bytes = 0;
+        self.store.repair = None;
     }
 }
 
@@ -36,10 +36,17 @@ impl Redact for ExtendedStatus {
     }
 }
 
+impl Redact for Vec<exact::EntryView> {
+    fn redact(&mut self, scope: &Scope) {
+        self.retain(|entry| scope.contains(&entry.key));
+    }
+}
+
 impl Redact for MinuteList {
     fn redact(&mut self, _: &Scope) {
         for minute in &mut self.minutes {
-            (minute.keys, minute.store_bytes) = (0, 0);
+            minute.keys = 0;
+            minute.store_bytes = 0;
         }
     }
 }
@@ -65,33 +72,6 @@ impl Redact for FactList {
             _ => false,
         });
     }
-}
-
-/// Returns up to about `limit` entries after the key `after`, and the cursor for the next page of results. `prefixes`
-/// is the result of [`Scope::narrow`]. Neither the entries nor the cursor depend on any other key.
-pub(super) async fn page<T: Send + 'static>(
-    node: &NodeHandle,
-    prefixes: &[String],
-    after: Option<String>,
-    limit: usize,
-    map: fn(&Engine<Store>, Entry) -> T,
-    key_of: fn(&T) -> &str,
-) -> Result<(Vec<T>, Option<String>), Stopped> {
-    let mut all = Vec::new();
-    for prefix in prefixes {
-        // If the result is already full, one more entry shows whether it needs a cursor.
-        let wanted = limit.saturating_sub(all.len()).max(1);
-        let (entries, next) = node.page_with(prefix, after.clone(), wanted, map).await?;
-        if all.len() >= limit && !entries.is_empty() {
-            let next = all.last().map(|last| key_of(last).to_owned());
-            return Ok((all, next));
-        }
-        all.extend(entries);
-        if next.is_some() {
-            return Ok((all, next));
-        }
-    }
-    Ok((all, None))
 }
 
 #[cfg(test)]

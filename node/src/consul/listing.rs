@@ -1,0 +1,187 @@
+//! Reads of a prefix, with `recurse` or `keys`.
+//!
+//! The index is a hash of all listed keys, but it is sent before them. A first pass therefore computes the hash, and
+//! keeps the body if it is small. A large body is read again, page by page, as the client receives it.
+
+use super::index::{Fingerprinter, Index, Mismatches};
+use super::item::{self, Item};
+use crate::read::{Interrupted, Reader, Scan, Selection};
+use crate::write::OWN_PREFIX;
+use futures_util::{Stream, stream};
+use std::sync::Arc;
+
+/// Maximum size of a body that is kept in memory.
+const BUFFERED_BYTES_MAX: usize = 256 * 1_024;
+
+/// A read of the keys that have a prefix and are visible to a client.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Listing {
+    prefix: String,
+    /// The part of the prefix that is in the client's scope. Blocking queries share a result only if this is equal.
+    selection: Selection,
+    form: Form,
+}
+
+/// The elements of a listing.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum Form {
+    Entries,
+    Names { separator: Option<String> },
+}
+
+/// The result of the first pass.
+pub(super) struct Summary {
+    pub(super) fingerprint: u32,
+    pub(super) is_found: bool,
+    /// `None` if the body is too large to keep.
+    pub(super) body: Option<Vec<u8>>,
+}
+
+impl Listing {
+    pub(super) fn new(reader: &Reader, prefix: String, form: Form) -> Self {
+        Self { selection: reader.select(&prefix), prefix, form }
+    }
+
+    pub(super) fn selection(&self) -> &Selection {
+        &self.selection
+    }
+
+    pub(super) fn items(&self, reader: &Reader) -> Items {
+        Items {
+            scan: Scan::new(reader, self.selection.clone()),
+            includes_reserved: self.prefix.starts_with(OWN_PREFIX),
+            fingerprinter: Fingerprinter::new(&item::path(&self.prefix)),
+        }
+    }
+
+    /// Makes the first pass.
+    pub(super) async fn summarize(&self, reader: &Reader) -> Result<Summary, Interrupted> {
+        let mut items = self.items(reader);
+        let mut encoder = Encoder::new(self.clone());
+        let mut body = Some(Vec::new());
+        while !items.is_done() {
+            let page = items.next_page().await?;
+            let Some(buffer) = &mut body else { continue };
+            let chunk = encoder.encode(&page, items.is_done());
+            if buffer.len() + chunk.len() <= BUFFERED_BYTES_MAX {
+                buffer.extend(chunk);
+            } else {
+                body = None;
+            }
+        }
+        // As in Consul, the list of all names exists even if it is empty.
+        let lists_all_names = self.prefix.is_empty() && self.form != Form::Entries;
+        let is_found = encoder.has_elements || lists_all_names;
+        Ok(Summary { fingerprint: items.fingerprinter.finish(), is_found, body })
+    }
+
+    /// Returns the body for a response with `index`. If the keys have changed since the first pass, the index is added
+    /// to `mismatches` before the body ends.
+    pub(super) fn stream(
+        self,
+        reader: &Reader,
+        index: Index,
+        mismatches: Arc<Mismatches>,
+    ) -> impl Stream<Item = Result<Vec<u8>, Interrupted>> + use<> {
+        let pass = SecondPass { items: self.items(reader), encoder: Encoder::new(self), index, mismatches };
+        stream::try_unfold(pass, SecondPass::advance)
+    }
+}
+
+/// One pass over the items of a listing.
+pub(super) struct Items {
+    scan: Scan,
+    /// Reserved keys are included only if the prefix names them, so that clients can export, import and delete the
+    /// whole store.
+    includes_reserved: bool,
+    fingerprinter: Fingerprinter,
+}
+
+impl Items {
+    pub(super) fn is_done(&self) -> bool {
+        self.scan.is_done()
+    }
+
+    pub(super) async fn next_page(&mut self) -> Result<Vec<Item>, Interrupted> {
+        let mut page: Vec<Item> = self.scan.next_page().await?;
+        // If a key has several kinds, the register takes precedence, as in the native API.
+        page.dedup_by(|later, earlier| later.key == earlier.key);
+        if !self.includes_reserved {
+            page.retain(|item| !item.key.as_str().starts_with(OWN_PREFIX));
+        }
+        for item in &page {
+            self.fingerprinter.update(item.key.as_str().as_bytes());
+            self.fingerprinter.update(&[0]);
+            self.fingerprinter.update(&item.version.to_le_bytes());
+        }
+        Ok(page)
+    }
+}
+
+struct SecondPass {
+    items: Items,
+    encoder: Encoder,
+    index: Index,
+    mismatches: Arc<Mismatches>,
+}
+
+impl SecondPass {
+    async fn advance(mut self) -> Result<Option<(Vec<u8>, Self)>, Interrupted> {
+        if self.items.is_done() {
+            return Ok(None);
+        }
+        let page = self.items.next_page().await?;
+        let is_last = self.items.is_done();
+        if is_last && self.items.fingerprinter.finish() != self.index.fingerprint() {
+            self.mismatches.insert(self.index);
+        }
+        let chunk = self.encoder.encode(&page, is_last);
+        // The chunk stays in memory until the client has read it. An exact copy has no spare capacity.
+        Ok(Some((chunk.as_slice().to_vec(), self)))
+    }
+}
+
+/// Encodes consecutive pages as one JSON array.
+struct Encoder {
+    listing: Listing,
+    has_elements: bool,
+    last_name: String,
+}
+
+impl Encoder {
+    fn new(listing: Listing) -> Self {
+        Self { listing, has_elements: false, last_name: String::new() }
+    }
+
+    fn encode(&mut self, page: &[Item], is_last: bool) -> Vec<u8> {
+        let mut chunk = Vec::new();
+        for item in page {
+            let Some(element) = self.element(item) else { continue };
+            chunk.push(if self.has_elements { b',' } else { b'[' });
+            serde_json::to_writer(&mut chunk, &element).expect("JSON values always encode");
+            self.has_elements = true;
+        }
+        if is_last {
+            let end = if self.has_elements { "]" } else { "[]" };
+            chunk.extend(end.as_bytes());
+        }
+        chunk
+    }
+
+    /// Returns the element for an item, or `None` if it would repeat the previous name.
+    fn element(&mut self, item: &Item) -> Option<serde_json::Value> {
+        let Form::Names { separator } = &self.listing.form else { return Some(item.to_json()) };
+        let name = cut(item.key.as_str(), self.listing.prefix.len(), separator.as_deref());
+        if name == self.last_name {
+            return None;
+        }
+        name.clone_into(&mut self.last_name);
+        Some(name.into())
+    }
+}
+
+/// Cuts a name after the first separator that follows the prefix.
+fn cut<'a>(name: &'a str, prefix_len: usize, separator: Option<&str>) -> &'a str {
+    let end = separator.and_then(|separator| Some(name[prefix_len..].find(separator)? + separator.len()));
+    end.map_or(name, |end| &name[..prefix_len + end])
+}

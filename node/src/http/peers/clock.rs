@@ -1,0 +1,130 @@
+//! Compares a member's clock with this node's.
+
+use crate::client::Client;
+use crate::handle::NodeHandle;
+use rumormill_api::StatusView;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Number of samples per clock comparison. As in NTP, the one with the shortest round trip is used.
+const CLOCK_READINGS: usize = 3;
+
+/// Maximum plausible clock offset (100 years). A larger one would give meaningless results or overflow.
+const APART_MAX_US: u64 = 100 * 366 * 24 * 3_600 * 1_000_000;
+
+/// The estimated offset of a member's clock from this node's, and its error bound.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct ClockRead {
+    pub(super) ahead_us: Option<i64>,
+    pub(super) within_us: u64,
+}
+
+impl ClockRead {
+    /// Converts a time on this node's clock to the earliest possible time on the member's clock, so that
+    /// clock error cannot hide an event.
+    pub(super) fn earliest(self, at_us: u64) -> u64 {
+        at_us.saturating_add_signed(self.ahead_us.unwrap_or_default()).saturating_sub(self.within_us)
+    }
+}
+
+/// A clock sample, taken at some point between a request and its response.
+#[derive(Debug, Clone, Copy)]
+struct Reading {
+    at_us: u64,
+    asked: Instant,
+    took: Duration,
+}
+
+impl Reading {
+    fn new(at_us: u64, asked: Instant) -> Self {
+        Self { at_us, asked, took: asked.elapsed() }
+    }
+
+    /// Returns the estimated time of the sample. The error is at most half of the round trip.
+    fn middle(&self) -> Instant {
+        self.asked + self.took / 2
+    }
+}
+
+/// Estimates the offset of a member's clock. Reading this node's own clock also goes through the driver and
+/// can be slow under load, so both samples contribute to the error bound.
+pub(super) async fn estimate(node: &NodeHandle, client: &Client) -> Result<ClockRead, String> {
+    let mut best = ClockRead { ahead_us: None, within_us: 0 };
+    for _ in 0..CLOCK_READINGS {
+        let asked = Instant::now();
+        let own = node.status().await.map_err(|error| error.to_string())?;
+        let own = Reading::new(own.at_us, asked);
+        let asked = Instant::now();
+        let told: StatusView = client.get("status").await.map_err(|error| error.to_string())?;
+        let told = Reading::new(told.at_us, asked);
+        let read = compared(own, told)?;
+        if read.ahead_us.is_some() && (best.ahead_us.is_none() || read.within_us < best.within_us) {
+            best = read;
+        }
+    }
+    Ok(best)
+}
+
+/// Computes how far the member's clock is ahead of this node's. The error bound is half of the sum of both
+/// round trips.
+fn compared(own: Reading, told: Reading) -> Result<ClockRead, String> {
+    let within_us = micros((own.took + told.took) / 2).max(1);
+    if told.at_us == 0 {
+        return Ok(ClockRead { ahead_us: None, within_us });
+    }
+    let here = own.at_us.saturating_add(micros(told.middle().saturating_duration_since(own.middle())));
+    if told.at_us.abs_diff(here) > APART_MAX_US {
+        return Err(format!(
+            "cannot compare clocks: the member reports {} µs since 1970 and this node {here}; correct the \
+             clock that is wrong",
+            told.at_us
+        ));
+    }
+    Ok(ClockRead { ahead_us: Some(told.at_us.wrapping_sub(here).cast_signed()), within_us })
+}
+
+fn micros(span: Duration) -> u64 {
+    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a sample that starts `begun_us` after `first` and takes `took_us`.
+    fn reading(first: Instant, at_us: u64, begun_us: u64, took_us: u64) -> Reading {
+        let [begun, took] = [begun_us, took_us].map(Duration::from_micros);
+        Reading { at_us, asked: first + begun, took }
+    }
+
+    #[test]
+    fn clock_offset_uses_the_midpoints_of_both_samples() {
+        let first = Instant::now();
+        let ahead = |own_took, told_at| {
+            let own = reading(first, 1_000_000, 0, own_took);
+            compared(own, reading(first, told_at, own_took, 200)).map(|read| (read.ahead_us, read.within_us))
+        };
+        assert_eq!(ahead(0, 1_000_100), Ok((Some(0), 100)));
+        assert_eq!(ahead(0, 1_005_100), Ok((Some(5_000), 100)));
+        assert_eq!(ahead(0, 995_100), Ok((Some(-5_000), 100)));
+        // The clocks agree, but reading the local one took 40 ms. A sample in the middle gives a zero offset,
+        // and a sample anywhere else in that interval stays within the error bound.
+        assert_eq!(ahead(40_000, 1_020_100), Ok((Some(0), 20_100)));
+        for early_or_late in [1_000_100, 1_040_100] {
+            let (ahead_us, within_us) = ahead(40_000, early_or_late).unwrap();
+            assert!(ahead_us.unwrap().unsigned_abs() <= within_us, "{ahead_us:?} within {within_us}");
+        }
+        assert_eq!(ahead(0, 0), Ok((None, 100)), "older versions do not report their time");
+    }
+
+    #[test]
+    fn implausible_clock_offset_is_rejected() {
+        let first = Instant::now();
+        let told = |own_at, at| compared(reading(first, own_at, 0, 10), reading(first, at, 10, 10));
+        for (own_at, at) in [(5, u64::MAX), (u64::MAX, 5), (u64::MAX / 2, 1), (0, 1 << 63)] {
+            let refused = told(own_at, at).unwrap_err();
+            assert!(refused.contains("correct the clock that is wrong"), "{refused}");
+        }
+        assert_eq!(told(u64::MAX, u64::MAX).map(|read| read.ahead_us), Ok(Some(0)));
+    }
+}

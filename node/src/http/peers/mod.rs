@@ -1,0 +1,230 @@
+//! Proxies an observer's queries to other members, so that the observer needs to reach only one node.
+//!
+//! The node calls each member's HTTP API like any other client. It contacts only members, at the addresses in
+//! the member list. Only two kinds of observer input are forwarded: settings, which the member validates, and
+//! keys, which are parsed here first.
+
+mod source;
+mod clock;
+
+pub(crate) use source::{client, seen_here};
+
+use super::pending_queries::Turn;
+use super::trace::FactQuery;
+use crate::handle::NodeHandle;
+use crate::observability::trace::is_routine;
+use crate::read::Reader;
+use clock::ClockRead;
+use hyper::Method;
+use rumormill_api::exact::{self, Json, Reply};
+use rumormill_api::{
+    ArrivalRequest, ArrivalView, Extended, ExtendedStatus, FactList, MemberView, PastView, PeerQuery,
+    QUERY_RECORDS_MAX, Role,
+};
+use rumormill_core::store::{Fact, Key};
+use rumormill_core::{Event, Kind, NodeId, TraceEvent, TraceRecord};
+use serde::Serialize;
+use serde_json::value::to_raw_value;
+use serde_json::{Map, Value};
+use source::{QueryError, Source};
+use std::collections::BTreeMap;
+
+/// Runs a query on the member `at`.
+pub(super) async fn query(reader: Reader, at: NodeId, query: PeerQuery, role: Role, turn: Turn) -> Reply {
+    let result = async {
+        let source = Source::new(&reader, &at, role).await?;
+        evaluate(&source, query, &turn).await
+    };
+    reply(result.await)
+}
+
+/// Changes the settings of the member `at`.
+pub(super) async fn configure(reader: Reader, at: NodeId, changes: Map<String, Value>, role: Role) -> Reply {
+    let result = async {
+        let source = Source::new(&reader, &at, role).await?;
+        Ok(json(&source.configure(changes).await?))
+    };
+    reply(result.await)
+}
+
+/// Reports when, and from which peer, a member applied a write.
+pub(super) async fn applied(reader: Reader, request: ArrivalRequest) -> Reply {
+    let ArrivalRequest { at, writer, sequence, .. } = request;
+    let result = async {
+        let source = Source::new(&reader, &at, Role::Read).await?;
+        let query = FactQuery { after_us: None, writer: Some(writer.to_string()), sequence: Some(sequence) };
+        let Some(facts) = source.facts(query).await? else {
+            return Err(QueryError::Other(format!("the version of {at} does not record applied writes")));
+        };
+        let ClockRead { ahead_us, within_us } = source.clock().await?;
+        let first = facts.records.into_iter().next();
+        let at_us = first.as_ref().map(|record| record.at.as_micros());
+        let from = first.and_then(|record| match record.fact {
+            Fact::Applied { from, .. } | Fact::Changed { from, .. } => from,
+            _ => None,
+        });
+        Ok(json(&ArrivalView { at_us, from, ahead_us, within_us }))
+    };
+    reply(result.await)
+}
+
+/// Makes the member `at` leave the cluster. The server's request timeout limits the wait.
+pub(super) async fn leave(node: &NodeHandle, at: &NodeId) -> Result<ExtendedStatus, String> {
+    let client = client(node, at, Role::Admin).await?;
+    client.send(Method::POST, "leave", None::<&()>).await.map_err(|error| error.to_string())
+}
+
+/// The reply to [`PeerQuery::Members`]. Released nodes send only the members.
+#[derive(Serialize)]
+struct MembersReply {
+    members: Vec<MemberView>,
+    status: ExtendedStatus,
+}
+
+/// The field that the replies to [`PeerQuery::Past`] and [`PeerQuery::Recent`] have in addition to a
+/// [`PastView`].
+#[derive(Serialize)]
+struct PastExtension {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    facts: Option<FactList>,
+}
+
+fn reply(result: Result<Json, QueryError>) -> Reply {
+    match result {
+        Ok(value) => Reply::Shown(value),
+        Err(error) => Reply::Refused(error.to_string()),
+    }
+}
+
+/// Evaluates a query. A query that reads a clock does so before it waits for its turn, so that an unresponsive member
+/// does not delay the queries to other members.
+async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &Turn) -> Result<Json, QueryError> {
+    Ok(match query {
+        PeerQuery::Members => {
+            let members = source.members().await?;
+            let status = source.status().await?;
+            json(&MembersReply { members, status })
+        }
+        PeerQuery::Incidents => json(&source.incidents().await?),
+        PeerQuery::ZoneTag => json(&source.zone_tag()?),
+        PeerQuery::Seen { node, generation } => json(&source.seen(node, generation).await?),
+        PeerQuery::Config => json(&source.config().await?),
+        PeerQuery::Versions { key } => {
+            let key = Key::new(&key).map_err(|error| QueryError::Other(error.to_string()))?;
+            json(&versions(source.entries(&key).await?))
+        }
+        PeerQuery::Services => {
+            turn.wait().await;
+            json(&source.services().await?)
+        }
+        PeerQuery::Minutes => {
+            turn.wait().await;
+            json(&source.minutes().await?)
+        }
+        PeerQuery::Trace { after_us } => {
+            turn.wait().await;
+            let mut records = source.trace(Some(after_us)).await?;
+            records.retain(|record| !is_routine(&record.event));
+            json(&newest(records, after_us))
+        }
+        PeerQuery::Recent { after_us } => {
+            let ClockRead { ahead_us, within_us } = source.clock().await?;
+            turn.wait().await;
+            let records = newest(source.trace(Some(after_us)).await?, after_us);
+            let facts = source.facts(FactQuery { after_us: Some(after_us), ..FactQuery::default() }).await?;
+            let view = PastView { members: Vec::new(), records, ahead_us, within_us };
+            json(&Extended::new(view, PastExtension { facts }))
+        }
+        PeerQuery::Past => {
+            let ClockRead { ahead_us, within_us } = source.clock().await?;
+            let members = source.members().await?;
+            turn.wait().await;
+            let records = source.trace(None).await?;
+            let facts = source.facts(FactQuery::default()).await?;
+            let view = PastView { members, records, ahead_us, within_us };
+            json(&Extended::new(view, PastExtension { facts }))
+        }
+        PeerQuery::Arrival { key, after_us } => {
+            let clock = source.clock().await?;
+            turn.wait().await;
+            let mut records = source.trace(Some(clock.earliest(after_us).saturating_sub(1))).await?;
+            if source.is_local() {
+                // The observer knows this node's clock only approximately, so assume that it means the latest write.
+                records.retain(is_own_write);
+                records.reverse();
+            }
+            json(&arrival(records.iter(), &key, after_us, clock))
+        }
+    })
+}
+
+/// Finds the first change of a key in `records` at or after `after_us`, which is a time on the observed
+/// node's clock.
+fn arrival<'a>(
+    mut records: impl Iterator<Item = &'a TraceRecord>,
+    wanted: &str,
+    after_us: u64,
+    clock: ClockRead,
+) -> ArrivalView {
+    let after_us = clock.earliest(after_us);
+    let first = records.find_map(|record| match &record.event {
+        TraceEvent::Node(Event::Changed { key, from, .. })
+            if key.as_str() == wanted && record.at.as_micros() >= after_us =>
+        {
+            Some((record.at.as_micros(), from.clone()))
+        }
+        _ => None,
+    });
+    ArrivalView {
+        at_us: first.as_ref().map(|(at_us, _)| *at_us),
+        from: first.and_then(|(_, from)| from),
+        ahead_us: clock.ahead_us,
+        within_us: clock.within_us,
+    }
+}
+
+fn is_own_write(record: &TraceRecord) -> bool {
+    matches!(record.event, TraceEvent::Node(Event::Changed { from: None, .. }))
+}
+
+/// Returns the versions of a key's entries, by kind.
+fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
+    entries.into_iter().map(|entry| (entry.kind, entry.version)).collect()
+}
+
+/// Returns the newest records after `after_us`.
+fn newest(mut records: Vec<TraceRecord>, after_us: u64) -> Vec<TraceRecord> {
+    records.retain(|record| record.at.as_micros() > after_us);
+    records.drain(..records.len().saturating_sub(QUERY_RECORDS_MAX));
+    records
+}
+
+fn json(value: &impl Serialize) -> Json {
+    Json(to_raw_value(value).expect("API types always encode"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rumormill_core::Instant;
+
+    fn changed(at_us: u64, key: &str) -> TraceRecord {
+        let key = Key::new(key).expect("a valid key");
+        let event = TraceEvent::Node(Event::Changed { key, kind: Kind::Register, from: None });
+        TraceRecord { at: Instant::from_micros(at_us), node: None, event }
+    }
+
+    #[test]
+    fn arrival_is_first_change_after_offset_adjusted_time() {
+        let records = [changed(900, "k"), changed(5_000, "other"), changed(5_100, "k"), changed(6_000, "k")];
+        let at = |after_us, ahead_us, within_us| {
+            arrival(records.iter(), "k", after_us, ClockRead { ahead_us, within_us }).at_us
+        };
+        assert_eq!(at(900, Some(0), 0), Some(900), "at the moment itself");
+        assert_eq!(at(1_000, Some(0), 0), Some(5_100));
+        assert_eq!(at(1_000, Some(0), 200), Some(900), "within the error bound");
+        assert_eq!(at(500, Some(4_700), 0), Some(6_000), "its clock is ahead");
+        assert_eq!(at(5_500, Some(-500), 0), Some(5_100), "its clock is behind");
+        assert_eq!(at(7_000, None, 0), None);
+    }
+}

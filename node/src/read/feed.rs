@@ -1,0 +1,109 @@
+//! The events of a key watch: an optional snapshot, followed by changes.
+
+use super::page::Selection;
+use super::reader::{Interrupted, Reader};
+use super::scan::Scan;
+use crate::handle::Stopped;
+use crate::observability::events::{Change, Preamble, Start, Subscription};
+use crate::runtime::convert::Entry;
+use futures_util::{Stream, StreamExt, stream};
+use rumormill_api::exact::WatchEvent;
+use rumormill_core::NodeId;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// A source of watch events.
+#[derive(Debug)]
+pub(crate) struct Feed {
+    reader: Reader,
+    preamble: Preamble,
+    /// The unread part of the snapshot.
+    snapshot: Option<Snapshot>,
+    subscription: Arc<Subscription>,
+    /// The changes whose values have not been read yet, oldest first.
+    changes: VecDeque<Change>,
+}
+
+#[derive(Debug)]
+struct Snapshot {
+    scan: Scan,
+    /// The ID of the last event. Earlier events have none, so that a client cannot resume from a partial snapshot.
+    resume_id: String,
+}
+
+impl Feed {
+    pub(crate) async fn start(
+        reader: Reader,
+        selection: Selection,
+        start: Start,
+    ) -> Result<Self, Interrupted> {
+        let started = reader.subscribe(&selection, start).await?;
+        let snapshot = match &started.preamble {
+            Preamble::Everything { place, .. } => {
+                Some(Snapshot { scan: Scan::new(&reader, selection), resume_id: place.clone() })
+            }
+            Preamble::Nothing | Preamble::Place(_) => None,
+        };
+        Ok(Self {
+            reader,
+            preamble: started.preamble,
+            snapshot,
+            subscription: started.subscription,
+            changes: started.missed.into(),
+        })
+    }
+
+    /// Returns the message to send before the first event.
+    pub(crate) fn preamble(&self) -> &Preamble {
+        &self.preamble
+    }
+
+    /// Waits for the next page of events. Cancelling the call can lose events.
+    pub(crate) async fn next_page(&mut self) -> Result<Vec<WatchEvent>, Interrupted> {
+        if let Some(snapshot) = &mut self.snapshot {
+            let events = snapshot.next_page(self.reader.node().id()).await?;
+            if snapshot.scan.is_done() {
+                self.snapshot = None;
+            }
+            return Ok(events);
+        }
+        while self.changes.is_empty() {
+            tokio::select! {
+                () = self.subscription.changed() => {}
+                () = self.reader.node().0.caller.ended() => return Err(Stopped.into()),
+            }
+            self.changes = self.subscription.take().in_order().into();
+        }
+        self.reader.page_of_changes(&mut self.changes).await
+    }
+
+    /// Returns the events as a stream, which ends when a read fails.
+    pub(crate) fn into_stream(self) -> impl Stream<Item = WatchEvent> {
+        let pages = stream::unfold(self, async |mut feed: Self| {
+            let page = feed.next_page().await.ok()?;
+            Some((page, feed))
+        });
+        pages.flat_map(stream::iter)
+    }
+}
+
+impl Snapshot {
+    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<WatchEvent>, Interrupted> {
+        let to_event = |entry: Entry| WatchEvent {
+            id: None,
+            at_us: entry.stamp_us.unwrap_or_default(),
+            from: entry.author.clone().filter(|author| author != own_id),
+            key: entry.key.clone(),
+            kind: entry.kind,
+            entry: Some(entry),
+        };
+        let entries = self.scan.next_page().await?;
+        let mut events: Vec<WatchEvent> = entries.into_iter().map(to_event).collect();
+        if self.scan.is_done()
+            && let Some(last) = events.last_mut()
+        {
+            last.id = Some(self.resume_id.clone());
+        }
+        Ok(events)
+    }
+}

@@ -1,0 +1,21 @@
+//! Reads from the store on behalf of a client.
+//!
+//! Listings, watches, `/observe` and the Consul API all use a [`Reader`]. It applies the client's scope, fails once the
+//! client's credential is invalid, and returns large results in pages of a bounded size. A page is read only when the
+//! caller requests it, so a slow client costs little memory.
+
+mod reader;
+mod scan;
+mod feed;
+mod page;
+mod redact;
+
+pub(crate) use feed::Feed;
+#[cfg(feature = "consul")]
+pub(crate) use page::PageItem;
+pub(crate) use page::Selection;
+pub(crate) use reader::{Interrupted, Reader};
+pub(crate) use scan::Scan;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,108 @@
+//! Reads one page from the store. These functions run on the driver task.
+
+use crate::handle::SLICE;
+use crate::runtime::convert::{self, Entry, ExtendedEntry};
+use rumormill_core::store::{Key, Reading};
+use rumormill_core::{Engine, Store};
+use std::sync::Arc;
+
+/// Size of keys and values at which a page ends. The key that reaches this size is still included.
+pub(super) const PAGE_BYTES: usize = 64 * 1_024;
+
+/// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only `Reader::select` creates one.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Selection {
+    pub(super) prefixes: Arc<[String]>,
+}
+
+impl Selection {
+    /// Returns `true` if no key can be in the selection.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.prefixes.is_empty()
+    }
+}
+
+/// The form in which an API returns an entry of the store.
+pub(crate) trait PageItem: Send + 'static {
+    fn read(engine: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self;
+
+    /// Returns the size of the key and the value.
+    fn bytes(&self) -> usize;
+}
+
+impl PageItem for Entry {
+    fn read(_: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
+        convert::view(key, &reading)
+    }
+
+    fn bytes(&self) -> usize {
+        self.key.len() + self.value.0.get().len()
+    }
+}
+
+impl PageItem for ExtendedEntry {
+    fn read(engine: &Engine<Store>, key: &Key, reading: Reading<'_>) -> Self {
+        convert::extended(engine, convert::view(key, &reading))
+    }
+
+    fn bytes(&self) -> usize {
+        self.base.bytes()
+    }
+}
+
+/// Measures a page as it grows.
+#[derive(Debug, Default)]
+pub(super) struct PageSize {
+    items: usize,
+    bytes: usize,
+}
+
+impl PageSize {
+    pub(super) fn add(&mut self, bytes: usize) {
+        self.items += 1;
+        self.bytes += bytes;
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.items >= SLICE || self.bytes >= PAGE_BYTES
+    }
+}
+
+pub(super) struct Page<T> {
+    pub(super) items: Vec<T>,
+    /// The last key of the page, if more selected keys follow it.
+    pub(super) cursor: Option<Key>,
+}
+
+/// Reads the selected entries after the key `after`, until the page is full or has `limit` entries. The entries of one
+/// key are never split across pages.
+pub(super) fn read<T: PageItem>(
+    engine: &Engine<Store>,
+    selection: &Selection,
+    after: &str,
+    limit: usize,
+) -> Page<T> {
+    let mut items = Vec::new();
+    let mut size = PageSize::default();
+    let mut last_key = None;
+    for prefix in selection.prefixes.iter() {
+        // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
+        for entry in engine.state().iter_from(after.max(prefix)) {
+            if !entry.key.as_str().starts_with(prefix) {
+                break;
+            }
+            if entry.key.as_str() == after {
+                continue;
+            }
+            let is_full = size.is_full() || items.len() >= limit;
+            if is_full && last_key.as_ref() != Some(&entry.key) {
+                return Page { items, cursor: last_key };
+            }
+            let item = T::read(engine, &entry.key, entry.reading);
+            size.add(item.bytes());
+            items.push(item);
+            last_key = Some(entry.key);
+        }
+    }
+    Page { items, cursor: None }
+}

@@ -1,0 +1,93 @@
+//! Tests that large results are complete, and are sent in pages of a bounded size.
+
+use crate::connection::Server;
+use crate::support::{CLUSTER, Client as Socket};
+use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
+use serde_json::Value;
+use std::time::Duration;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// A page ends with the value that fills it, and Base64 adds a third.
+const ENCODED_PAGE_BYTES_MAX: usize = 192 * 1_024;
+
+const LARGE_VALUE_BYTES: usize = 60_000;
+
+/// Writes `count` values, and returns their keys in order.
+async fn fill(server: &Server, count: usize, value_bytes: usize) -> Vec<String> {
+    let keys: Vec<String> = (0..count).map(|number| format!("app/{number:0200}")).collect();
+    for key in &keys {
+        server.node.set(key, "x".repeat(value_bytes)).await.expect("set");
+    }
+    keys
+}
+
+/// Returns the body of a response, and checks the size of its chunks.
+async fn read(server: &Server, path: &str) -> Value {
+    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let mut connection = server.connect(path).await;
+    let head = connection.start_get(path, &token).await;
+    assert_eq!(head.status(), Some(200));
+    assert_eq!(head.header("content-type"), Some("application/json"));
+    let chunks = connection.chunks(&head).await;
+    for chunk in &chunks {
+        assert!(chunk.len() <= ENCODED_PAGE_BYTES_MAX, "{path} sent {} bytes in one piece", chunk.len());
+    }
+    serde_json::from_slice(&chunks.concat()).expect("JSON")
+}
+
+fn strings<'a>(list: &'a Value, pointer: &str) -> Vec<&'a str> {
+    let elements = list.as_array().expect("a list").iter();
+    elements.map(|element| element.pointer(pointer).and_then(Value::as_str).expect("a string")).collect()
+}
+
+#[tokio::test]
+async fn listing_is_paged_and_returns_the_requested_number_of_entries() {
+    for (count, value_bytes) in [(20, LARGE_VALUE_BYTES), (1_500, 1)] {
+        let server = Server::start().await;
+        let keys = fill(&server, count, value_bytes).await;
+        for query in [String::new(), format!("limit={count}"), "limit=5000".to_owned()] {
+            let listing = read(&server, &format!("/api/v1/keys?{query}")).await;
+            assert_eq!(strings(&listing["keys"], "/key"), keys);
+            assert_eq!(listing.get("next"), None);
+        }
+        let limit = count - 1;
+        let listing = read(&server, &format!("/api/v1/keys?limit={limit}")).await;
+        assert_eq!(strings(&listing["keys"], "/key"), keys[..limit]);
+        assert_eq!(listing["next"], keys[limit - 1]);
+    }
+}
+
+#[tokio::test]
+async fn consul_listing_is_paged() {
+    for (count, value_bytes) in [(20, LARGE_VALUE_BYTES), (1_500, 1)] {
+        let server = Server::start().await;
+        let keys = fill(&server, count, value_bytes).await;
+        assert_eq!(strings(&read(&server, "/v1/kv/?recurse").await, "/Key"), keys);
+        assert_eq!(strings(&read(&server, "/v1/kv/?keys").await, ""), keys);
+        assert_eq!(strings(&read(&server, "/v1/kv/?keys&separator=/").await, ""), ["app/"]);
+    }
+}
+
+/// Reads an observer's messages until they have contained `count` entries, and checks their sizes.
+async fn receive_entries(socket: &mut Socket, count: usize) {
+    let mut received = 0;
+    while received < count {
+        let message = socket.json().await;
+        let Some(content) = message.get("snapshot").or(message.get("update")) else { continue };
+        let bytes = content.to_string().len();
+        assert!(bytes <= ENCODED_PAGE_BYTES_MAX, "a message has {bytes} bytes");
+        received += content["entries"].as_array().map_or(0, Vec::len);
+    }
+}
+
+#[tokio::test]
+async fn observer_receives_snapshots_and_updates_in_pages() {
+    let server = Server::start().await;
+    fill(&server, 20, LARGE_VALUE_BYTES).await;
+    let offered = format!("{OBSERVE_SUBPROTOCOL}, {}", server.keys.token(CLUSTER, Role::Read, HOUR));
+    let mut socket = Socket::connect(&server.node, "/observe", &offered).await;
+    receive_entries(&mut socket, 20).await;
+    fill(&server, 20, LARGE_VALUE_BYTES + 1).await;
+    receive_entries(&mut socket, 20).await;
+}
