@@ -10,13 +10,15 @@ use crate::cluster;
 use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::{Address, Health, Status};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The parameters that narrow a list of nodes or instances.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Filter {
-    tags: Vec<String>,
-    node_meta: Vec<(String, String)>,
+    /// The required tags, in lower case.
+    tags: BTreeSet<String>,
+    node_meta: BTreeSet<(String, String)>,
     pub(super) only_passing: bool,
 }
 
@@ -88,10 +90,12 @@ impl<'a> Cluster<'a> {
     /// Returns the instances of a service that have all requested tags. Names and tags are case-insensitive.
     pub(super) fn service(&self, name: &str) -> Vec<Instance<'a>> {
         let mut instances = self.instances(|view| view.name.eq_ignore_ascii_case(name));
-        let has = |instance: &Instance<'_>, wanted: &str| {
-            instance.tags().iter().any(|it| it.to_lowercase() == wanted)
-        };
-        instances.retain(|instance| self.filter.tags.iter().all(|tag| has(instance, tag)));
+        if !self.filter.tags.is_empty() {
+            instances.retain(|instance| {
+                let tags = instance.tags().iter().map(|tag| tag.to_lowercase()).collect();
+                self.filter.tags.is_subset(&tags)
+            });
+        }
         instances
     }
 

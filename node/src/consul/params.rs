@@ -4,11 +4,19 @@ use super::error::Error;
 use axum::extract::Query;
 use axum::http::Uri;
 
+/// Maximum number of parameters. It exceeds the 128 labels and 32 node tags that a filter can match.
+const PARAMS_MAX: usize = 256;
+
 /// Not `Debug`, because a parameter can be a token.
 pub(super) struct Params(Vec<(String, String)>);
 
 impl Params {
     pub(super) fn parse(uri: &Uri) -> Result<Self, Error> {
+        let parameters = uri.query().unwrap_or_default().split('&');
+        if parameters.filter(|parameter| !parameter.is_empty()).count() > PARAMS_MAX {
+            let text = format!("a request can have at most {PARAMS_MAX} parameters; remove repeated ones");
+            return Err(Error::invalid(text));
+        }
         let Query(pairs) =
             Query::try_from_uri(uri).map_err(|_| Error::invalid("the query string is malformed"))?;
         Ok(Self(pairs))

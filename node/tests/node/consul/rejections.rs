@@ -229,3 +229,15 @@ async fn oversized_and_truncated_bodies_change_nothing() {
     let _ = stream.read_to_end(&mut Vec::new()).await;
     assert_eq!(agent.get("kv/k?raw").await.body, "v");
 }
+
+#[tokio::test]
+async fn number_of_parameters_is_limited() {
+    let agent = Agent::start(node("a")).await;
+    agent.register(json!({ "Name": "shop", "Tags": ["A"] })).await;
+    let at_limit = agent.json(&format!("health/service/shop?{}", "tag=a&".repeat(256))).await;
+    assert_eq!(at_limit[0]["Service"]["ID"], "shop");
+    for parameter in ["tag=a&", "node-meta=a:b&"] {
+        let response = agent.get(&format!("health/service/shop?{}", parameter.repeat(257))).await;
+        check_error(&response, 400, "at most 256 parameters");
+    }
+}
