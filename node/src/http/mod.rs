@@ -40,6 +40,7 @@ mod listing;
 mod pending_queries;
 mod server;
 mod admission;
+mod backpressure;
 pub(crate) mod quota;
 mod services;
 mod trace;

@@ -6,6 +6,7 @@
 
 use super::admission::{Admission, Limits, Pools};
 use super::authentication::{self, KeySource};
+use super::backpressure::{Backlog, Paced, Tracked};
 use super::requests::Remote;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
@@ -13,7 +14,9 @@ use axum::Router;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use std::convert::Infallible;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, watch};
@@ -142,6 +145,8 @@ async fn connection(
     };
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
+    let backlog = Arc::new(Backlog::default());
+    let socket = Tracked { socket: Box::pin(stream), backlog: backlog.clone() };
     let begun = Notify::new();
     // A request holds a receiver until its handler has returned.
     let handlers = watch::Sender::new(());
@@ -152,15 +157,17 @@ async fn connection(
         request.extensions_mut().extend(extensions.clone());
         let running = handlers.subscribe();
         let response = router.clone().call(request);
+        let backlog = backlog.clone();
         async move {
             let _running = running;
-            response.await
+            let Ok(response) = response.await;
+            Ok::<_, Infallible>(response.map(|body| Paced { body, backlog }))
         }
     });
     let serving = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT)
-        .serve_connection(TokioIo::new(Box::pin(stream)), service)
+        .serve_connection(TokioIo::new(socket), service)
         .with_upgrades();
     tokio::pin!(serving);
     let drained = async {
