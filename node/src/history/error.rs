@@ -192,8 +192,8 @@ fn describe_missing(key: &str, version: Option<&str>) -> String {
     match version {
         None => {
             format!(
-                "this node has no earlier value of '{key}': there was none, or it was missed, evicted or has expired; \
-                 list the versions with `rumormill history`"
+                "this node has no earlier value of '{key}': there was none, or it was missed, purged, evicted or has \
+                 expired; list the versions with `rumormill history`"
             )
         }
         Some(id) => format!(

@@ -20,11 +20,7 @@ app/new   delete
         node.run(&format!("{rollback} --dry-run")),
         format!("{plan}would roll back 3 keys; cannot restore 1 key\n")
     );
-    node.fails(
-        &format!("{rollback} < /dev/null"),
-        2,
-        "and skip 1 key that cannot be restored without confirmation",
-    );
+    node.fails(&format!("{rollback} < /dev/null"), 2, "(skipping 1 key) without confirmation");
     node.fails(&format!("{rollback} < /dev/null"), 2, "--yes");
     node.fails(
         "rumormill rollback --prefix app/ --to 1h --yes",

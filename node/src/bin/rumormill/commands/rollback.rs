@@ -10,7 +10,7 @@ use anyhow::anyhow;
 use rumormill_api::StatusView;
 use rumormill_api::history::{KeyRollback, PrefixRollback, RollbackChange, RollbackView};
 use rumormill_core::Status;
-use rumormill_node::client::{Client, key_path};
+use rumormill_node::client::{Client, ClientError, key_path};
 use rumormill_node::history::format_time;
 
 pub(crate) async fn rollback(args: RollbackArgs) -> anyhow::Result<()> {
@@ -83,7 +83,7 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     if !args.yes {
         let skipped = match planned.skipped.len() as u64 {
             0 => String::new(),
-            skipped => format!(" and skip {} that cannot be restored", count(skipped, "key")),
+            skipped => format!(" (skipping {})", count(skipped, "key")),
         };
         confirm(&format!(
             "roll back {} to {}{skipped}",
@@ -122,10 +122,13 @@ async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyh
                 format!(" --prefix {}", request.prefix)
             };
             Err(anyhow!(
-                "{}; to go further back, find the keys with `rumormill history{filter}` and run \
-                 `rumormill rollback KEY` for each",
+                "{}; if `rumormill history{filter}` lists older versions, run \
+                 `rumormill rollback KEY` for each key",
                 failed(error)
             ))
+        }
+        Err(ClientError::Refused(problem)) if problem.detail.contains("unknown field `force`") => {
+            Err(anyhow!("this node runs 0.2.0, which has no --force; use an upgraded node"))
         }
         result => result.map_err(failed),
     }
