@@ -330,7 +330,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Limits the size of the [history](crate::history), both in memory and in the data directory. 0 disables the
+    /// Limits the size of the [history], both in memory and in the data directory. 0 disables the
     /// history and removes its file.
     ///
     /// Defaults to [`HISTORY_BYTES_MAX`], or to a sixteenth of the cgroup's memory limit if that is less.
@@ -340,7 +340,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets how long the [history](crate::history) keeps a version after it was replaced. Defaults to
+    /// Sets how long the [history] keeps a version after it was replaced. Defaults to
     /// [`HISTORY_RETENTION`].
     #[must_use]
     pub fn history_retention(mut self, retention: std::time::Duration) -> Self {
