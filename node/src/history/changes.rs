@@ -162,7 +162,7 @@ impl<'a> KeyRecorder<'a> {
         let has_gap = may_skip(change) && self.has_gap(change, write, previous);
         let stamp_us = if write.stamp_us == 0 { self.now_us } else { write.stamp_us };
         let author = self.state.table.intern(Author { writer: Some(write.writer.clone()), token });
-        let is_first = previous == Previous::Nothing || (change.before.is_none() && !has_gap);
+        let is_first = previous == Previous::Nothing || change.before.is_none();
         let version = Version {
             ended: if is_plain(write) { Instant::ZERO } else { self.now },
             previous,

@@ -20,7 +20,7 @@ const AGES_DIVISOR: usize = 8;
 /// The summary of evicted lists may use the limit divided by this number.
 const SUMMARY_DIVISOR: usize = 64;
 
-/// What an eviction has removed.
+/// The effect of an eviction.
 #[derive(Debug, Default)]
 pub(super) struct Evicted {
     /// Number of keys that have lost all of their earlier versions.

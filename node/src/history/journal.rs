@@ -21,7 +21,7 @@ pub(super) enum Records {
     Dropped,
 }
 
-/// What the history saves together with one commit of the store.
+/// The records that the history saves together with one commit of the store.
 #[derive(Debug)]
 pub(crate) struct Batch {
     pub(super) records: Records,

@@ -78,7 +78,7 @@ pub(super) struct AgeNote {
     pub(super) age_ms: u64,
 }
 
-/// What the sender knew about a write.
+/// The sender's metadata for a write.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Note {
     pub(super) token: Option<Arc<str>>,

@@ -1,6 +1,6 @@
 //! Plans the rollback of a prefix.
 //!
-//! What a key's reads returned at the target time is the undo record of its first change after that time. A key
+//! A key's value at the target time is in the undo record of its first change after that time. A key
 //! without such a change still has that value. Neither timestamps nor conflicts matter.
 
 use super::error::HistoryError;

@@ -21,7 +21,7 @@ const EVENT_BYTES: usize = 2 * size_of::<Event>();
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Event {
     pub(super) at: Instant,
-    /// [`Kind::Register`] stands for a register with a TTL.
+    /// [`Kind::Register`] means a register with a TTL.
     pub(super) kind: Kind,
     pub(super) is_start: bool,
 }

@@ -93,7 +93,7 @@ impl Saver {
         }
     }
 
-    /// Appends encoded frames to the file and to the pending rewrite. `None` stands for dropped records.
+    /// Appends encoded frames to the file and to the pending rewrite. `None` means that records were dropped.
     fn append_frames(&self, files: &mut Files, frames: Option<Vec<u8>>) {
         let Some(frames) = frames else {
             files.current = None;

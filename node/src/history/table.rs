@@ -161,12 +161,7 @@ impl Table {
             self.evicted.insert(key, unstored.needed_until());
             return;
         }
-        if let Some(snapshot) = &mut self.snapshot {
-            snapshot.preserve(list);
-        }
-        let before = Size::of(list);
-        change(list);
-        self.size.replace(before, Size::of(list));
+        change_list(list, self.snapshot.as_mut(), &mut self.size, change);
         if list.is_empty() {
             self.lists.remove(&hash);
             self.keys.remove(key);
@@ -176,12 +171,7 @@ impl Table {
     /// Applies `change` to all lists in an arbitrary order, and removes those that become empty.
     pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut List)) {
         self.lists.retain(|_, list| {
-            if let Some(snapshot) = &mut self.snapshot {
-                snapshot.preserve(list);
-            }
-            let before = Size::of(list);
-            change(list);
-            self.size.replace(before, Size::of(list));
+            change_list(list, self.snapshot.as_mut(), &mut self.size, &mut change);
             if list.is_empty() {
                 self.keys.remove(list.key.as_str());
             }
@@ -241,4 +231,19 @@ impl Table {
     pub(super) fn end_snapshot(&mut self) {
         self.snapshot = None;
     }
+}
+
+/// Changes a list after the snapshot has preserved it, and updates the total `size`.
+fn change_list(
+    list: &mut List,
+    snapshot: Option<&mut Snapshot>,
+    size: &mut Size,
+    change: impl FnOnce(&mut List),
+) {
+    if let Some(snapshot) = snapshot {
+        snapshot.preserve(list);
+    }
+    let before = Size::of(list);
+    change(list);
+    size.replace(before, Size::of(list));
 }

@@ -41,7 +41,7 @@ pub(super) enum Previous {
     Id(u64),
 }
 
-/// What reads on this node returned until a version arrived. A value with a TTL counts as absent.
+/// The result of reads on this node until a version arrived. A value with a TTL counts as absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Undo {
     /// The version did not change the result of reads.

@@ -258,7 +258,8 @@ fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
 
 /// Returns an error if the request names another node, for example one that previously had this address.
 fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure> {
-    let (meant, own) = (headers.get(client::NODE)?, node?.id());
+    let meant = headers.get(client::NODE)?;
+    let own = node?.id();
     let detail = format!("this is '{own}', not '{}'", String::from_utf8_lossy(meant.as_bytes()));
     let is_other = meant.as_bytes() != own.as_str().as_bytes();
     is_other.then(|| problem(StatusCode::MISDIRECTED_REQUEST, "misdirected", "Misdirected request", detail))

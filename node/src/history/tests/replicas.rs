@@ -139,7 +139,8 @@ fn prefix_plan_restores_deletes_and_lists_the_rest() {
     let changes = ["changed=old", "created deleted", "deleted=old", "now-ttl=old"];
     let skipped = ["hits: counter", "lease: ttl", "tags: set", "was-ttl: ttl"];
     assert_eq!(a.plan(before).expect("no gap"), [changes, skipped].concat());
-    assert!(a.versions("lease").is_empty() && a.versions("hits").is_empty());
+    assert!(a.versions("lease").is_empty());
+    assert!(a.versions("hits").is_empty());
 }
 
 #[test]
@@ -171,7 +172,8 @@ fn key_that_had_a_ttl_and_was_created_again_is_not_deleted() {
 #[test]
 fn deleted_keys_without_a_history_are_listed_and_their_successors_are_kept() {
     let directory = Directory::new();
-    let (mut a, mut b) = (Replica::open(store("a"), Some(&directory), DEFAULT), Replica::new("b"));
+    let mut a = Replica::open(store("a"), Some(&directory), DEFAULT);
+    let mut b = Replica::new("b");
     for name in ["counter", "recreated", "earlier"] {
         a.store.increment(&key(name), 1, None, now()).expect("a counter");
     }

@@ -27,7 +27,8 @@ fn busy_key_stays_within_the_limit_and_does_not_evict_quiet_keys() {
         assert_eq!(a.versions(&format!("quiet/{number}")), ["new//Current", "old//Replaced"]);
     }
     let busy = a.versions(&busy);
-    assert!(busy.len() > 50 && busy[busy.len() - 1].ends_with("/gap"), "{}", busy.len());
+    assert!(busy.len() > 50, "{}", busy.len());
+    assert!(busy[busy.len() - 1].ends_with("/gap"), "{}", busy.len());
 }
 
 #[test]

@@ -19,7 +19,7 @@ const KEYS: u64 = 20;
 
 type Values = BTreeMap<String, Value>;
 
-/// What the node returned at one time.
+/// The values that the node returned at one time.
 struct Sample {
     at_us: u64,
     values: Values,

@@ -1,4 +1,4 @@
-//! One machine and the node that runs on it. This file stands in for the builder and the commit task.
+//! One machine and the node that runs on it. This file imitates the builder and the commit task.
 
 use super::network::address;
 use crate::history::plan::Plan;

@@ -9,7 +9,7 @@ use std::ops::Range;
 
 pub(super) const FOREVER: Instant = Instant::from_micros(u64::MAX);
 
-/// What a read of one key returns.
+/// The result of reading one key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Read {
     /// The JSON text of a register without a TTL.
