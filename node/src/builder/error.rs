@@ -1,0 +1,70 @@
+//! The reasons that a node can fail to start.
+
+use crate::http::InvalidOrigin;
+use crate::net::address::{InvalidAddress, OutOfReach};
+use crate::trust::CertificateError;
+use rumormill_core::id::InvalidName;
+use rumormill_core::{ConfigError, InvalidMetadata};
+use rumormill_disk::OpenError;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+/// The reason that a node failed to start. No task is running and no port is bound afterwards.
+#[non_exhaustive]
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// Binding failed, for example because the port is in use or the address is not local.
+    #[error("cannot listen on {listen}: {source}")]
+    Listen {
+        /// The configured listen address.
+        listen: String,
+        /// The error from the operating system.
+        source: io::Error,
+    },
+    /// The node name is invalid.
+    #[error("the node's name '{name}' {source}")]
+    Name {
+        /// The rejected name.
+        name: String,
+        /// The rule that the name violates.
+        source: InvalidName,
+    },
+    /// The advertised address or a join address is invalid.
+    #[error(transparent)]
+    Address(#[from] InvalidAddress),
+    /// An allowed origin or host name is invalid.
+    #[error(transparent)]
+    Origin(#[from] InvalidOrigin),
+    /// The dashboard directory contains no `index.html`.
+    #[error("the dashboard directory {0} contains no index.html")]
+    Page(PathBuf),
+    /// The node listens on a wildcard or link-local address, and no advertised address is configured.
+    #[error("a node that listens on {0} needs an advertised address that its peers can dial")]
+    Advertise(SocketAddr),
+    /// The node would be reachable from other machines, but has no cluster key.
+    #[error(
+        "a node without a cluster key must be reachable only from its own machine, but {0} exposes it to others"
+    )]
+    NoKey(String),
+    /// The configured certificate cannot be used.
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
+    /// The data directory cannot be opened.
+    #[error("{folder}: {source}")]
+    Disk {
+        /// The data directory.
+        folder: PathBuf,
+        /// The cause.
+        source: OpenError,
+    },
+    /// A join address is on another machine, from which this node's address is not reachable.
+    #[error(transparent)]
+    OutOfReach(#[from] OutOfReach),
+    /// A tag is invalid, or there are too many tags.
+    #[error(transparent)]
+    Tags(#[from] InvalidMetadata),
+    /// A tuning value is out of range, or the cluster name is invalid.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+}

@@ -1,0 +1,335 @@
+//! The settings of a node, and their defaults.
+
+use crate::net::discovery::Lookup;
+use crate::net::faults::Faults;
+use crate::observability::log::LogControl;
+use crate::runtime::disk::Pace;
+use crate::trust::{CertificateFiles, Keys};
+use rumormill_core::config::{AckLimit, CrashDetection};
+use rumormill_core::{Tags, Tuning};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The default cluster name.
+pub const DEFAULT_CLUSTER: &str = "rumormill";
+
+/// The default name of the tag that holds a node's zone.
+pub const DEFAULT_ZONE_TAG: &str = "zone";
+
+/// The default listen address, which is reachable only from this machine.
+pub const DEFAULT_LISTEN: &str = "127.0.0.1:7700";
+
+/// The default limit on the total size of keys and values: 1 GiB.
+pub const STORE_BYTES_MAX: u64 = 1 << 30;
+
+/// The default limit on the size of the history: 16 MiB.
+pub const HISTORY_BYTES_MAX: u64 = 16 << 20;
+
+/// The default time for which the history keeps a replaced version: 7 days.
+pub const HISTORY_RETENTION: std::time::Duration = std::time::Duration::from_secs(7 * 24 * 3_600);
+
+/// The entry point for starting a node. See [`Node::builder`].
+#[derive(Debug)]
+pub struct Node;
+
+impl Node {
+    /// Returns a builder with default settings: the node joins no cluster, listens on [`DEFAULT_LISTEN`], and
+    /// is named after the host and the port.
+    pub fn builder() -> NodeBuilder {
+        NodeBuilder::default()
+    }
+}
+
+/// The settings of a node that has not started yet.
+///
+/// # Examples
+///
+/// ```
+/// use rumormill_node::Node;
+///
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// let first = Node::builder().name("a").listen("127.0.0.1:0").start().await?;
+/// first.set("colour", "blue").await?;
+///
+/// let second = Node::builder().name("b").listen("127.0.0.1:0").tag("zone", "east").join(first.url()).start().await?;
+/// second.ready().await?;
+/// assert_eq!(second.get("colour").await?, Some("blue".into()));
+/// # Ok(())
+/// # }
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug, Clone, Default)]
+pub struct NodeBuilder {
+    pub(super) name: Option<String>,
+    pub(super) cluster: Option<String>,
+    pub(super) listen: Option<String>,
+    pub(super) advertise: Option<String>,
+    pub(super) join: Vec<String>,
+    pub(super) tags: Tags,
+    pub(super) zone_tag: Option<String>,
+    pub(super) crash_detection: CrashDetection,
+    pub(super) ack_limit: AckLimit,
+    pub(super) origins: Vec<String>,
+    pub(super) hosts: Vec<String>,
+    pub(super) page: Option<PathBuf>,
+    pub(super) data_dir: Option<PathBuf>,
+    pub(crate) pace: Pace,
+    /// Replaces the system's name resolution in tests.
+    pub(crate) look_up: Option<Lookup>,
+    pub(super) store_bytes_max: Option<u64>,
+    pub(super) store_memory_max: Option<u64>,
+    pub(super) history_bytes_max: Option<u64>,
+    pub(super) history_retention: Option<std::time::Duration>,
+    pub(super) sync_timeout: Option<std::time::Duration>,
+    pub(super) tuning: Tuning,
+    pub(super) seed: Option<u64>,
+    pub(super) keys: Option<Keys>,
+    pub(super) commands_key: Option<PathBuf>,
+    pub(super) certificate: Option<CertificateFiles>,
+    pub(super) insecure: bool,
+    pub(super) faults: Option<Faults>,
+    pub(super) log: Option<Arc<dyn LogControl>>,
+}
+
+impl NodeBuilder {
+    /// Sets the node's name, which must be unique in its cluster and should stay the same across restarts.
+    ///
+    /// Defaults to the name stored in the [data directory](Self::data_dir), or else to the host name and the
+    /// port.
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = Some(name.into());
+        self
+    }
+
+    /// Sets the cluster name. Nodes of other clusters are rejected. Defaults to [`DEFAULT_CLUSTER`].
+    #[must_use]
+    pub fn cluster(mut self, cluster: impl Into<String>) -> Self {
+        self.cluster = Some(cluster.into());
+        self
+    }
+
+    /// Sets the address and port for gossip, the HTTP API and the dashboard. Port 0 selects a free port.
+    ///
+    /// An address that other machines can reach requires [cluster keys](Self::keys). Defaults to
+    /// [`DEFAULT_LISTEN`].
+    #[must_use]
+    pub fn listen(mut self, listen: impl Into<String>) -> Self {
+        self.listen = Some(listen.into());
+        self
+    }
+
+    /// Adds a tag that is visible to all members, such as `zone` with the value `eu-1`.
+    #[must_use]
+    pub fn tag(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.tags.insert(name.into(), value.into());
+        self
+    }
+
+    /// Sets the name of the [tag](Self::tag) that holds a node's zone, such as its region or data centre.
+    ///
+    /// A write is sent once to each other zone and then spreads within it. An empty name disables zones. All
+    /// nodes should use the same name. Defaults to [`DEFAULT_ZONE_TAG`].
+    #[must_use]
+    pub fn zone_tag(mut self, name: impl Into<String>) -> Self {
+        self.zone_tag = Some(name.into());
+        self
+    }
+
+    /// Sets whether refused connections let the node mark a member as down before the suspicion timeout.
+    ///
+    /// All nodes should use the same setting. Defaults to [`CrashDetection::Auto`].
+    #[must_use]
+    pub fn crash_detection(mut self, detection: CrashDetection) -> Self {
+        self.crash_detection = detection;
+        self
+    }
+
+    /// Sets whether [acknowledged writes](crate::NodeHandle::wait_for_acks) are subject to the rate limiter. Defaults
+    /// to [`AckLimit::Auto`].
+    pub fn ack_limit(mut self, limit: AckLimit) -> Self {
+        self.ack_limit = limit;
+        self
+    }
+
+    /// Sets the URL that other nodes dial. This is needed behind a proxy and when listening on a wildcard
+    /// address.
+    #[must_use]
+    pub fn advertise(mut self, url: impl Into<String>) -> Self {
+        self.advertise = Some(url.into());
+        self
+    }
+
+    /// Adds a seed node to join through. Can be called several times.
+    ///
+    /// The node retries until it finds a member, so the seed may start later. A host name is resolved
+    /// repeatedly, and all of its addresses are tried.
+    #[must_use]
+    pub fn join(mut self, url: impl Into<String>) -> Self {
+        self.join.push(url.into());
+        self
+    }
+
+    /// Allows browser requests from an origin such as `https://gossip.example`. Can be called several times.
+    ///
+    /// The node's own dashboard and those of nodes on loopback addresses are always allowed.
+    #[must_use]
+    pub fn origin(mut self, origin: impl Into<String>) -> Self {
+        self.origins.push(origin.into());
+        self
+    }
+
+    /// Allows a name in the `Host` header. Can be called several times.
+    ///
+    /// IP addresses, `localhost` and the names in the node's own addresses are always allowed. Requests for
+    /// other hosts are rejected to prevent DNS rebinding attacks.
+    #[must_use]
+    pub fn host(mut self, name: impl Into<String>) -> Self {
+        self.hosts.push(name.into());
+        self
+    }
+
+    /// Serves the dashboard from a directory, whose files are read on each request.
+    ///
+    /// By default the node serves the built-in dashboard (cargo feature `dashboard` or `page`), or else a
+    /// page that explains how to get it.
+    #[must_use]
+    #[doc(alias = "dashboard")]
+    pub fn page(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.page = Some(folder.into());
+        self
+    }
+
+    /// Sets the data directory, which is created if necessary. After a restart, the node loads its data from
+    /// there and rejoins its cluster automatically.
+    ///
+    /// By default the node stores nothing on disk and fetches all data from its peers.
+    #[must_use]
+    pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.data_dir = Some(folder.into());
+        self
+    }
+
+    /// Limits the total size of keys and values, in bytes. Defaults to [`STORE_BYTES_MAX`].
+    ///
+    /// At the limit, the node rejects local writes that would grow the store. It still accepts deletes,
+    /// revocations, increments of existing counters, overwrites that are not larger, and all writes
+    /// replicated from other nodes.
+    #[must_use]
+    pub fn store_bytes_max(mut self, bytes: u64) -> Self {
+        self.store_bytes_max = Some(bytes);
+        self
+    }
+
+    /// Limits the store's estimated memory use, in bytes. The limit is enforced like
+    /// [`store_bytes_max`](Self::store_bytes_max), and 0 disables it.
+    ///
+    /// The estimate includes about 250 bytes of overhead per key or set element. The process needs additional memory
+    /// for connections, responses and queued changes, so allow it twice this limit plus 32 MiB.
+    ///
+    /// If the process has a cgroup memory limit, the default is half of what remains of that limit after 32 MiB, and at
+    /// least an eighth of it. Otherwise there is no limit. Set the limit explicitly if the node shares its cgroup with
+    /// other nodes or with an application that needs much memory.
+    #[must_use]
+    pub fn store_memory_max(mut self, bytes: u64) -> Self {
+        self.store_memory_max = Some(bytes);
+        self
+    }
+
+    /// Limits the size of the [history](crate::history), both in memory and in the data directory. 0 disables the
+    /// history and removes its file.
+    ///
+    /// Defaults to [`HISTORY_BYTES_MAX`], or to a sixteenth of the cgroup's memory limit if that is less.
+    #[must_use]
+    pub fn history_bytes_max(mut self, bytes: u64) -> Self {
+        self.history_bytes_max = Some(bytes);
+        self
+    }
+
+    /// Sets how long the [history](crate::history) keeps a version after it was replaced. Defaults to
+    /// [`HISTORY_RETENTION`].
+    #[must_use]
+    pub fn history_retention(mut self, retention: std::time::Duration) -> Self {
+        self.history_retention = Some(retention);
+        self
+    }
+
+    /// Sets how long the first sync may make no progress before the node becomes ready but
+    /// [incomplete](crate::SyncState::Incomplete). The default is 120 s.
+    #[must_use]
+    pub fn sync_timeout(mut self, timeout: std::time::Duration) -> Self {
+        self.sync_timeout = Some(timeout);
+        self
+    }
+
+    /// Sets the gossip strategy, intervals and rate limits. Defaults to [`Tuning::default`].
+    #[must_use]
+    pub fn tuning(mut self, tuning: Tuning) -> Self {
+        self.tuning = tuning;
+        self
+    }
+
+    /// Sets the seed of the node's random choices. By default every start uses a different seed.
+    #[must_use]
+    pub fn seed(mut self, seed: u64) -> Self {
+        self.seed = Some(seed);
+        self
+    }
+
+    /// Sets the cluster keys. The node then uses TLS between nodes, and rejects peers that have none of the
+    /// keys.
+    ///
+    /// A key is valid only together with the cluster name. See [`trust::file`](crate::trust::file) for
+    /// loading keys.
+    #[must_use]
+    pub fn keys(mut self, keys: impl Into<Keys>) -> Self {
+        self.keys = Some(keys.into());
+        self
+    }
+
+    /// Sets the key file that command-line clients on this machine use. Unset by default.
+    ///
+    /// A client that has a key sends requests only to a node that proves knowledge of it. A loopback-only
+    /// node without [cluster keys](Self::keys) reads this file to give that proof.
+    #[must_use]
+    #[doc(alias = "client key file")]
+    pub fn commands_key(mut self, file: impl Into<PathBuf>) -> Self {
+        self.commands_key = Some(file.into());
+        self
+    }
+
+    /// Sets the certificate that the node presents to browsers and other nodes. Requires [cluster
+    /// keys](Self::keys).
+    ///
+    /// By default the node generates a self-signed certificate, which causes a warning in browsers.
+    #[must_use]
+    pub fn certificate(mut self, files: CertificateFiles) -> Self {
+        self.certificate = Some(files);
+        self
+    }
+
+    /// Allows other machines to reach a node that has no cluster key. Anyone who can connect can then read
+    /// and write.
+    #[must_use]
+    pub fn insecure(mut self) -> Self {
+        self.insecure = true;
+        self
+    }
+
+    /// Routes the node's connections through a fault injector, so that tests can partition the network.
+    #[must_use]
+    #[cfg_attr(not(semver_checks), doc(hidden))]
+    pub fn faults(mut self, faults: Faults) -> Self {
+        self.faults = Some(faults);
+        self
+    }
+
+    /// Sets the handle through which the log filter can be changed at run time. By default the filter is
+    /// fixed.
+    #[must_use]
+    pub fn log(mut self, log: Arc<dyn LogControl>) -> Self {
+        self.log = Some(log);
+        self
+    }
+}
