@@ -1,6 +1,7 @@
 //! Argument definitions for the `history` and `rollback` commands.
 
-use super::client::{Target, client_prefix};
+use super::client::client_prefix;
+use super::target::Target;
 use clap::{ArgGroup, Args};
 use rumormill_core::store::Key;
 use rumormill_node::prefix::Prefix;

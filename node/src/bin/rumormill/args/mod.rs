@@ -6,13 +6,15 @@ mod help;
 mod history;
 mod key;
 pub(crate) mod parse;
+mod service;
+mod target;
 mod token;
 
-pub(crate) use client::{
-    BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, ServiceCommand, Target, WatchArgs,
-};
+pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, purged_prefix};
 pub(crate) use key::KeyArgs;
+pub(crate) use service::ServiceCommand;
+pub(crate) use target::Target;
 pub(crate) use token::TokenArgs;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};

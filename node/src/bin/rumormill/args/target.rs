@@ -1,0 +1,28 @@
+//! The options that select the node for a client command.
+
+use super::key::KeyArgs;
+use super::parse;
+use clap::Args as ClapArgs;
+use rumormill_node::builder::DEFAULT_CLUSTER;
+
+/// Connection and output options shared by the client commands.
+#[derive(Debug, Clone, ClapArgs)]
+pub(crate) struct Target {
+    /// URL of the node
+    #[arg(long, default_value = "http://127.0.0.1:7700", env = "RUMORMILL_URL", value_parser = parse::text)]
+    pub(crate) url: String,
+    #[command(flatten)]
+    pub(crate) key: KeyArgs,
+    /// Name of the node's cluster. The cluster key is accepted only with the matching name
+    #[arg(long, default_value = DEFAULT_CLUSTER, env = "RUMORMILL_CLUSTER", value_parser = parse::text)]
+    pub(crate) cluster: String,
+    /// Connect over plain HTTP without a cluster key
+    #[arg(long, env = "RUMORMILL_INSECURE", value_parser = parse::switch)]
+    pub(crate) insecure: bool,
+    /// Access token to use instead of the cluster key
+    #[arg(long, env = "RUMORMILL_TOKEN", hide_env_values = true, value_parser = parse::text)]
+    pub(crate) token: Option<String>,
+    /// Print JSON: a single value, or one value per line
+    #[arg(long)]
+    pub(crate) json: bool,
+}
