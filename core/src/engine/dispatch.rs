@@ -1,0 +1,106 @@
+//! The calls of a driver's loop, and the dispatch of each input to its handler.
+
+use super::io::{Input, LinkFailure, Output};
+use super::{Engine, Lifecycle};
+use crate::state::State;
+use crate::time::{Duration, Instant};
+
+/// Minimum delay of a gossip round from which the engine concludes that the process or its machine was
+/// suspended. It is two rounds at the default interval.
+///
+/// A shorter pause cannot be distinguished from a busy machine, and can delay the expiry of a value by its
+/// own length.
+const SLEPT_MIN: Duration = Duration::from_secs(2);
+
+/// Time after a process suspension during which received frames may be old. Such frames are already in the
+/// kernel's buffers, so the driver reads them quickly.
+const WAKING: Duration = Duration::from_millis(200);
+
+impl<S: State> Engine<S> {
+    /// Processes an input. Any input is valid at any time.
+    ///
+    /// Call [`poll`](Self::poll) afterwards. Handling several inputs first lets the engine send fewer
+    /// messages.
+    pub fn handle(&mut self, input: Input, now: Instant) {
+        if self.lifecycle == Lifecycle::Stopped {
+            return;
+        }
+        self.tick(now);
+        let late = now.since(self.next_round.max(self.timed_out_at));
+        if self.lifecycle == Lifecycle::Running && late >= SLEPT_MIN {
+            self.timed_out_at = now;
+            self.waking_until = now + WAKING;
+            // The suspension must not count towards the peers' response times.
+            self.membership.detector.on_late(late, &self.config.tuning, now);
+        }
+        match input {
+            Input::LinkUp { link, codec } => self.on_link_up(link, codec, now),
+            Input::GuestUp { link, codec, name } => self.on_browser_client_up(link, codec, name, now),
+            Input::LinkDown { link, reason } => self.on_link_down(link, None, reason, now),
+            Input::LinkFailed { link, failure, reason } => {
+                let refused = (failure == LinkFailure::Refused).then(|| self.links.dialled(link)).flatten();
+                self.on_link_down(link, None, reason, now);
+                if let Some(peer) = refused {
+                    self.on_refused_dial(&peer, now);
+                }
+            }
+            Input::LinkClosed { link, refusal } => {
+                self.on_link_down(link, Some(refusal.code), refusal.reason, now);
+            }
+            Input::Received { link, frame } => self.on_received(link, &frame, now),
+            Input::Invalid { link, refusal } => self.close(link, refusal),
+            Input::Sent { link } => self.on_sent(link),
+            Input::Timeout => self.on_timeout(now),
+        }
+        self.update_sync();
+    }
+
+    /// Returns the next action for the driver, or `None` if there is none at present.
+    pub fn poll(&mut self) -> Option<Output> {
+        if self.outputs.is_empty()
+            && core::mem::take(&mut self.must_flush)
+            && self.lifecycle != Lifecycle::Stopped
+        {
+            self.flush(self.now);
+        }
+        self.outputs.pop_front()
+    }
+
+    /// Returns when the driver must pass [`Input::Timeout`], or `None` if the engine has stopped.
+    ///
+    /// The deadline is immediate until [`poll`](Self::poll) has returned `None`.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due().map(|(at, _)| at)
+    }
+
+    fn on_timeout(&mut self, now: Instant) {
+        // The same timer can be due several times in a row, as when many values expire together. Its delay
+        // must be counted only once.
+        let timed_out_at = core::mem::replace(&mut self.timed_out_at, now);
+        let late = self.next_due().map_or(Duration::ZERO, |(at, _)| now.since(at.max(timed_out_at)));
+        if self.lifecycle != Lifecycle::Stopped && self.state.deadline().is_some_and(|at| now >= at) {
+            let ended = self.state.expire(now);
+            self.emit_changes(ended, None);
+        }
+        match &self.lifecycle {
+            Lifecycle::HandingOff(_) | Lifecycle::Announcing { .. } => {
+                if self.lifecycle.deadline().is_some_and(|at| now >= at) {
+                    self.on_departure_due(now);
+                }
+            }
+            Lifecycle::Running => {
+                self.membership.detector.on_late(late, &self.config.tuning, now);
+                self.detect(now);
+                self.free_names(now);
+                self.request_discarded(now);
+                self.spread_due(now);
+                self.expire_services(now);
+                self.dial_absent(now);
+                if now >= self.next_round {
+                    self.on_round(now);
+                }
+            }
+            Lifecycle::Stopped => {}
+        }
+    }
+}

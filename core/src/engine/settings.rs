@@ -1,0 +1,72 @@
+//! Changes the seeds and the settings of a running engine.
+
+use super::{Engine, Lifecycle};
+use crate::config::{ConfigError, CrashDetection, Tuning};
+use crate::id::{Address, NodeId};
+use crate::state::State;
+use crate::time::Instant;
+use crate::transport::links::Target;
+
+impl<S: State> Engine<S> {
+    /// Adds a seed and dials it immediately. It is redialled with backoff while it does not lead to an active
+    /// member. The address may be this node's own.
+    pub fn join(&mut self, address: Address, now: Instant) {
+        self.tick(now);
+        // A node without peers becomes a joining node again. If its name is in use in the new cluster, it
+        // gives up the name, even if it started first.
+        self.is_admitted &= self.membership.list().active_count() > 1;
+        // The origin of a joining node's data is not updated, so record the origin before the seed is added.
+        self.update_origin();
+        self.seeds.add(address.clone());
+        if self.lifecycle == Lifecycle::Running {
+            self.dial(Target::Seed(address), now);
+        }
+    }
+
+    /// Returns the node that last responded at a seed address, which may be this node. Returns `None` if no
+    /// node has responded yet.
+    pub fn found_at(&self, address: &Address) -> Option<&NodeId> {
+        self.seeds.found_at(address, &self.config.id)
+    }
+
+    /// Removes a seed.
+    pub fn forget_seed(&mut self, address: &Address) {
+        self.seeds.remove(address);
+    }
+
+    /// Applies new tuning parameters. If they are invalid, nothing is changed.
+    pub fn tune(&mut self, tuning: Tuning, now: Instant) -> Result<(), ConfigError> {
+        tuning.check()?;
+        self.tick(now);
+        if tuning.limiter != self.config.tuning.limiter {
+            self.pending.limit(tuning.limiter, now);
+        }
+        let strategy_before = core::mem::replace(&mut self.config.tuning, tuning).strategy;
+        if strategy_before != tuning.strategy {
+            self.on_strategy();
+        }
+        self.next_round = self.next_round.min(now + tuning.interval_us);
+        self.dial_neighbours(now);
+        Ok(())
+    }
+
+    /// Sets the tag that contains each member's zone. A broadcast then crosses to each other zone only once.
+    ///
+    /// An empty tag, which is the default, disables zones. All nodes should use the same tag.
+    pub fn set_zone_tag(&mut self, tag: &str) {
+        self.broadcast.set_zone_tag(tag);
+    }
+
+    /// Sets whether refused connections let this node mark a member as down before the suspicion timeout.
+    ///
+    /// Defaults to [`CrashDetection::Auto`]. All nodes should use the same setting, because a node accepts its
+    /// peers' reports that a member is down.
+    pub fn set_crash_detection(&mut self, detection: CrashDetection) {
+        self.membership.crash_detection = detection;
+    }
+
+    /// Enables or disables the events for sent and received messages.
+    pub fn set_tracing(&mut self, tracing: bool) {
+        self.config.tracing = tracing;
+    }
+}

@@ -1,0 +1,89 @@
+//! The node's counters and gauges, and the status requests that collect those of other members.
+
+use super::{Engine, Lifecycle, Stats};
+use crate::id::NodeId;
+use crate::ordered::Set;
+use crate::state::State;
+use crate::time::Instant;
+use crate::wire::Report;
+use alloc::collections::BTreeMap;
+
+impl<S: State> Engine<S> {
+    /// Returns the engine's counters.
+    pub fn stats(&self) -> &Stats {
+        &self.stats
+    }
+
+    /// Returns the peers that have an established link.
+    pub fn linked_peers(&self) -> Set<NodeId> {
+        self.links.peers()
+    }
+
+    /// Returns the number of links, including those that are not yet established.
+    pub fn link_count(&self) -> u32 {
+        self.links.len()
+    }
+
+    /// Returns the members with a pending probe, each with the time at which the probe started.
+    #[doc(alias = "pending probes")]
+    pub fn unanswered(&self) -> impl Iterator<Item = (&NodeId, Instant)> {
+        self.pending_probes().map(|probe| (probe.id, probe.since))
+    }
+
+    /// Returns Lifeguard's local health score. 0 is healthy, and a score of `n` multiplies the probe timeout
+    /// by `n + 1`.
+    pub fn local_health(&self) -> u8 {
+        self.membership.detector.health()
+    }
+
+    /// Returns the number of peers whose outbox is not empty.
+    pub fn pending_peers(&self) -> u32 {
+        self.pending.count()
+    }
+
+    /// Returns `true` if a rumor or a delta is pending for any peer.
+    #[doc(alias = "has pending data")]
+    pub fn owes_payload(&self) -> bool {
+        self.pending.has_payload()
+    }
+
+    /// Returns `true` if the node has left or has lost its name.
+    pub fn is_stopped(&self) -> bool {
+        self.lifecycle == Lifecycle::Stopped
+    }
+
+    /// Returns the number of rate limiter tokens left, or `None` if there is no limit.
+    pub fn tokens(&self, now: Instant) -> Option<u32> {
+        self.pending.limiter().tokens(now)
+    }
+
+    /// Returns this node's response to a status request.
+    pub fn report(&self, now: Instant) -> Report {
+        Report {
+            version: self.state.version().writes,
+            store: self.state.version().hash,
+            members: self.membership.list().hash(),
+            active: self.membership.list().active_count(),
+            known: self.membership.list().len() as u32,
+            sent_messages: self.stats.sent_total().messages,
+            sent_bytes: self.stats.sent_total().bytes,
+            throttled: self.stats.throttled,
+            tokens: self.pending.limiter().tokens(now),
+        }
+    }
+
+    /// Returns the latest status response of each member, with the time at which it was received.
+    pub fn reports(&self) -> &BTreeMap<NodeId, (Instant, Report)> {
+        &self.reports
+    }
+
+    /// Sends a status request to the next `count` active members, in round-robin order. The responses appear
+    /// in [`reports`](Self::reports).
+    #[doc(alias = "status request")]
+    pub fn survey(&mut self, count: u32, now: Instant) {
+        self.tick(now);
+        for id in self.membership.next_to_survey(count) {
+            self.outbox(&id).survey = true;
+        }
+    }
+}
