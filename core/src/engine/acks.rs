@@ -5,7 +5,7 @@
 //! more peers if the responses are late.
 
 use super::send::Outgoing;
-use super::{Engine, Lifecycle};
+use super::{Engine, Lifecycle, Notice};
 use crate::config::AckLimit;
 use crate::id::{NodeId, Writer};
 use crate::membership::{Member, Status};
@@ -41,7 +41,7 @@ impl<S: State> Engine<S> {
     /// If a delete or a removal found some or all of its data already removed, these nodes must also have received
     /// the writes that removed it.
     ///
-    /// [`poll_ack`](Self::poll_ack) returns the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
+    /// A [`Notice::Ack`] reports the result, at the latest after [`ACKS_TIMEOUT`]. The wait ends
     /// earlier if all other members have acknowledged. Browser clients and leaving nodes do not count.
     pub fn request_acks(&mut self, count: u32, now: Instant) -> AckId {
         self.tick(now);
@@ -49,17 +49,9 @@ impl<S: State> Engine<S> {
         let dependencies = self.state.take_dependencies();
         let id = self.ack_waits.begin(prefix.unwrap_or_default(), dependencies, count, now);
         if prefix.is_none() || self.lifecycle == Lifecycle::Stopped {
-            self.ack_waits.finish(true, now);
+            self.finish_ack_waits(true, now);
         }
         id
-    }
-
-    /// Returns the oldest unread event about acknowledgements.
-    ///
-    /// A driver that uses [`request_acks`](Self::request_acks) must call this until it returns `None`, each
-    /// time that [`poll`](Self::poll) has returned `None`.
-    pub fn poll_ack(&mut self) -> Option<AckEvent> {
-        self.ack_waits.events.pop_front()
     }
 
     /// Records that `peer` has received the writes of `writer` up to `sequence`, in response to
@@ -130,8 +122,20 @@ impl<S: State> Engine<S> {
             wait.goal = wait.count.min(peers.len() as u32);
             wait.select_at = if is_confirmed { next_at } else { now + SLOW_AFTER };
         }
-        self.ack_waits.finish(false, now);
+        self.finish_ack_waits(false, now);
         self.ack_waits.prune(|peer| self.links.is_linked(peer));
+    }
+
+    /// Ends and reports the waits that are complete, or all waits if `all` is set.
+    pub(super) fn finish_ack_waits(&mut self, all: bool, now: Instant) {
+        for event in self.ack_waits.finish(all, now) {
+            self.notify(Notice::Ack(event));
+        }
+    }
+
+    /// Requests that the driver finds out whether `peer` has the writes of `writer` up to `sequence`.
+    fn query_through_driver(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
+        self.notify(Notice::Ack(AckEvent::Query { peer: peer.clone(), writer, sequence }));
     }
 
     /// Returns the members from which to request `count` acknowledgements.
@@ -179,14 +183,14 @@ impl<S: State> Engine<S> {
             extensions.ack_request = Some(request);
         } else {
             let writer = Writer { node: self.config.id.clone(), generation: request.generation };
-            self.ack_waits.query(peer, writer, request.sequence);
+            self.query_through_driver(peer, writer, request.sequence);
         }
         let Some(request) = self.ack_waits.take_dependency_request(peer) else { return };
         if self.links.can(peer, wire::DEPENDENCIES) {
             extensions.ack_dependencies = Some(request);
         } else {
             for dependency in request.dependencies {
-                self.ack_waits.query(peer, dependency.writer, dependency.sequence);
+                self.query_through_driver(peer, dependency.writer, dependency.sequence);
             }
         }
     }

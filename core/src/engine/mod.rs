@@ -12,9 +12,11 @@
 //! | `dissemination`, `send`, `acks` | choosing recipients, building messages, acknowledgements |
 //! | `readiness`, `leave`, `save` | first sync, graceful leave, persistence |
 //! | `event`, `notice`, `introspection`, `stats`, `status` | reporting to the driver and to observers |
+//! | `compat` | released methods that wrap newer ones |
 
 mod acks;
 mod commands;
+mod compat;
 mod leave;
 mod detect;
 mod dispatch;
@@ -92,7 +94,7 @@ use name_conflict::Newcomer;
 ///    [`Input::Timeout`] if the deadline has been reached. Commands such as [`write`](Self::write),
 ///    [`join`](Self::join) and [`leave`](Self::leave) also belong in this step.
 /// 2. Call [`poll`](Self::poll) until it returns `None`, and perform each [`Output`] in order.
-/// 3. Optionally, call [`poll_notice`](Self::poll_notice) until it returns `None`.
+/// 3. Optionally, call [`next_notice`](Self::next_notice) until it returns `None`.
 /// 4. Call [`deadline`](Self::deadline), and wait until that time or until the next event or command.
 ///
 /// Steps 2 and 4 are required after construction and after any call in step 1, because each of those can
@@ -294,7 +296,7 @@ impl<S: State> Engine<S> {
             self.outputs.push_back(Output::Close { link, refusal: Refusal::new(code, reason) });
         }
         self.pending.clear_all();
-        self.ack_waits.finish(true, self.now);
+        self.finish_ack_waits(true, self.now);
         self.broadcast = Broadcast::new(self.now);
         self.lifecycle = Lifecycle::Stopped;
         self.emit(Event::Stopped);

@@ -6,12 +6,13 @@
 use super::Engine;
 use crate::id::NodeId;
 use crate::state::State;
+use crate::sync::acks::AckEvent;
 use crate::sync::first_sync::SyncState;
 
-/// Capacity of the notice queue. Drivers written for 0.1 never read the queue, so it must be bounded.
+/// Maximum number of unread notices, not counting acknowledgements. Drivers written for 0.1 never read the queue.
 const NOTICES_MAX: usize = 64;
 
-/// An event returned by [`Engine::poll_notice`]. Later versions may add variants.
+/// An event returned by [`Engine::next_notice`]. Later versions may add variants.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
@@ -26,21 +27,75 @@ pub enum Notice {
         /// The peer of `via` whose data has a different origin.
         peer: NodeId,
     },
+    /// A wait for acknowledgements has ended, or needs the driver to query a peer.
+    Ack(AckEvent),
+}
+
+impl Notice {
+    pub(super) fn is_ack(&self) -> bool {
+        matches!(self, Self::Ack(_))
+    }
 }
 
 impl<S: State> Engine<S> {
-    /// Returns the oldest unread notice.
+    /// Returns the oldest unread notice. Call this after [`poll`](Self::poll) has returned `None`.
     ///
-    /// Call this after [`poll`](Self::poll) has returned `None`. Reading notices is optional: the engine
-    /// keeps the latest 64 and drops older ones.
-    pub fn poll_notice(&mut self) -> Option<Notice> {
+    /// The engine never drops a [`Notice::Ack`], so a driver that uses [`request_acks`](Self::request_acks) must read
+    /// the notices. Of the other notices, the engine keeps the latest 64.
+    pub fn next_notice(&mut self) -> Option<Notice> {
         self.notices.pop_front()
     }
 
     pub(super) fn notify(&mut self, notice: Notice) {
-        if self.notices.len() == NOTICES_MAX {
-            self.notices.pop_front();
+        let is_droppable = |notice: &Notice| !notice.is_ack();
+        if is_droppable(&notice) {
+            let unread = self.notices.iter().filter(|notice| is_droppable(notice)).count();
+            if unread == NOTICES_MAX {
+                self.take_notice(is_droppable);
+            }
         }
         self.notices.push_back(notice);
+    }
+
+    /// Removes the oldest notice that satisfies `is_wanted`.
+    pub(super) fn take_notice(&mut self, is_wanted: fn(&Notice) -> bool) -> Option<Notice> {
+        let position = self.notices.iter().position(is_wanted)?;
+        self.notices.remove(position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{EngineConfig, Generation, Instant, Store};
+    use core::iter::from_fn;
+
+    const WAITS: usize = 3 * NOTICES_MAX;
+
+    fn engine_with_unread_notices() -> Engine<Store> {
+        let id = NodeId::new("a").expect("a valid name");
+        let store = Store::new(id.clone(), Generation(1));
+        let mut engine =
+            Engine::new(EngineConfig::new("test", id), store, 1, Instant::ZERO).expect("an engine");
+        for _ in 0..WAITS {
+            engine.request_acks(1, Instant::ZERO);
+            while engine.poll().is_some() {}
+            engine.notify(Notice::Sync(SyncState::Syncing));
+        }
+        engine
+    }
+
+    #[test]
+    fn full_queue_drops_no_acknowledgement() {
+        let mut engine = engine_with_unread_notices();
+        assert_eq!(engine.notices.len(), WAITS + NOTICES_MAX);
+        assert_eq!(from_fn(|| engine.next_notice()).filter(Notice::is_ack).count(), WAITS);
+    }
+
+    #[test]
+    fn poll_notice_leaves_acknowledgements_to_poll_ack() {
+        let mut engine = engine_with_unread_notices();
+        assert_eq!(from_fn(|| engine.poll_notice()).count(), NOTICES_MAX);
+        assert_eq!(from_fn(|| engine.poll_ack()).count(), WAITS);
     }
 }

@@ -7,7 +7,7 @@ use crate::id::NodeId;
 use crate::membership::instance::Instance;
 use crate::membership::instance_list::{InstanceList, is_listed};
 use crate::membership::member::{Member, Status};
-use crate::membership::metadata::{Health, InvalidMetadata, Service, Tags};
+use crate::membership::metadata::{Health, InvalidMetadata, Tags};
 use crate::ordered::Map;
 use crate::sort::sort_by;
 use crate::state::State;
@@ -19,15 +19,6 @@ use alloc::sync::Arc;
 type Offer<'a> = (Status, &'a [Arc<Instance>]);
 
 impl<S: State> Engine<S> {
-    /// Publishes a service of this node, or updates it. This [registers](Self::register) an instance whose ID
-    /// is the name of the service.
-    ///
-    /// A service with a TTL is marked as down unless it is published again before the TTL expires.
-    pub fn publish(&mut self, service: Service, now: Instant) -> Result<(), InvalidMetadata> {
-        service.check()?;
-        self.register(service.into(), now)
-    }
-
     /// Adds an instance to this node, or replaces the one with the same ID, and restarts its TTL. Nothing is
     /// sent if the instance is unchanged.
     ///
@@ -114,12 +105,6 @@ impl<S: State> Engine<S> {
             sort_by(&mut instances, |a, b| (&a.service.name, &a.id).cmp(&(&b.service.name, &b.id)));
             instances.into_iter().map(move |instance| (member, instance))
         })
-    }
-
-    /// Returns one service for each of the [instances](Self::instances). It is reported as down if its member
-    /// is inactive or it is in maintenance.
-    pub fn services(&self) -> impl Iterator<Item = (&NodeId, Service)> {
-        self.instances().map(|(member, instance)| (&member.id, instance.effective(member.status)))
     }
 
     /// Runs the timers of this node's instances.

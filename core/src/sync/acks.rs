@@ -10,7 +10,6 @@ use crate::ordered::Map;
 use crate::state::Dependency;
 use crate::time::{Duration, Instant};
 use crate::wire::{DependencyRequest, Prefix};
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// Time after which a wait for acknowledgements ends, however many it has received.
@@ -29,7 +28,7 @@ const REPAIR_AFTER: Duration = Duration::from_millis(50);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AckId(u64);
 
-/// An event returned by [`Engine::poll_ack`](crate::Engine::poll_ack).
+/// The content of a [`Notice::Ack`](crate::engine::Notice::Ack).
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AckEvent {
@@ -127,7 +126,6 @@ pub(crate) struct AckWaits {
     dependencies: Dependencies,
     pub(crate) waits: Vec<Wait>,
     peers: Map<NodeId, Peer>,
-    pub(crate) events: VecDeque<AckEvent>,
 }
 
 impl AckWaits {
@@ -202,11 +200,6 @@ impl AckWaits {
         Some(DependencyRequest { revision: peer.sent_revision, dependencies })
     }
 
-    /// Requests that the driver finds out whether `peer` has the writes of `writer` up to `sequence`.
-    pub(crate) fn query(&mut self, peer: &NodeId, writer: Writer, sequence: u32) {
-        self.events.push_back(AckEvent::Query { peer: peer.clone(), writer, sequence });
-    }
-
     /// Returns `true` if `peer` has acknowledged every request that was sent to it, and another one is needed.
     pub(crate) fn is_ready_for_request(&self, peer: &NodeId) -> bool {
         let Some(peer) = self.peers.get(peer) else { return false };
@@ -248,16 +241,18 @@ impl AckWaits {
     }
 
     /// Ends the waits that have reached their goal or have timed out, or all waits if `all` is set.
-    pub(crate) fn finish(&mut self, all: bool, now: Instant) {
-        let Self { waits, peers, events, .. } = self;
+    pub(crate) fn finish(&mut self, all: bool, now: Instant) -> Vec<AckEvent> {
+        let mut events = Vec::new();
+        let Self { waits, peers, .. } = self;
         waits.retain(|wait| {
             let acks = peers.values().filter(|peer| peer.has_acknowledged(wait)).count() as u32;
             let is_done = all || acks >= wait.goal || now >= wait.since + ACKS_TIMEOUT;
             if is_done {
-                events.push_back(AckEvent::Done { id: wait.id, acks: acks.min(wait.count) });
+                events.push(AckEvent::Done { id: wait.id, acks: acks.min(wait.count) });
             }
             !is_done
         });
+        events
     }
 
     /// Removes the peers without a link, unless a wait may still need them.

@@ -475,13 +475,14 @@ where
                 }
             }
         }
-        while let Some(notice) = self.engine.poll_notice() {
+        while let Some(notice) = self.engine.next_notice() {
+            if let Notice::Ack(event) = notice {
+                self.acks.deliver(event);
+                continue;
+            }
             log::notice(self.engine.id(), &notice);
             let now = self.now();
             self.listener.on_notice(notice, &self.engine, now);
-        }
-        while let Some(event) = self.engine.poll_ack() {
-            self.acks.deliver(event);
         }
         self.listener.on_drained(&self.engine);
         (self.after_outputs)(self);
