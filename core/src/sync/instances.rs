@@ -6,7 +6,7 @@
 use crate::id::{Generation, NodeId};
 use crate::membership::instance_list::{InstanceList, is_listed};
 use crate::membership::list::MEMBERS_MAX;
-use crate::membership::{Instance, Member, Members, Metadata};
+use crate::membership::{Instance, Member, Members, Metadata, Status};
 use crate::ordered::{Map, Set};
 use crate::wire::ListVersion;
 use alloc::sync::Arc;
@@ -15,6 +15,10 @@ use alloc::vec::Vec;
 /// Maximum number of rounds between two attempts to fetch missing lists. The interval doubles up to this
 /// value, so that a slow transfer is not requested again from many peers.
 const RETRY_ROUNDS_MAX: u32 = 8;
+
+/// Maximum total size of the lists of members that have left. Their instances receive no requests, so a list that does
+/// not fit is discarded, and only the summary in the member's record remains.
+const DEPARTED_BYTES_MAX: usize = 2 << 20;
 
 /// The pending work on instance lists for one peer.
 #[derive(Debug, Clone, Default)]
@@ -40,6 +44,10 @@ impl PendingInstances {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InstanceLists {
     lists: Map<NodeId, InstanceList>,
+    /// The sizes of the lists whose members have left.
+    departed_bytes: Map<NodeId, usize>,
+    /// The members that have left and whose lists did not fit. These lists are not requested again.
+    discarded: Set<NodeId>,
     /// The peers that are known to support lists.
     pub(crate) capable: Set<NodeId>,
     /// The members whose record is newer than their list.
@@ -108,10 +116,30 @@ impl InstanceLists {
         if self.get(member).is_none_or(is_superseded) {
             self.lists.remove(&member.id);
         }
-        if has_list(member) && self.version(member) < member.metadata.version {
+        self.limit_departed(member);
+        let is_outdated = has_list(member) && self.version(member) < member.metadata.version;
+        if is_outdated && !self.discarded.contains(&member.id) {
             self.missing.insert(member.id.clone());
         } else {
             self.missing.remove(&member.id);
+        }
+    }
+
+    /// Counts the list of a member that has left towards [`DEPARTED_BYTES_MAX`], or discards it.
+    fn limit_departed(&mut self, member: &Member) {
+        self.departed_bytes.remove(&member.id);
+        if member.status != Status::Left {
+            self.discarded.remove(&member.id);
+            return;
+        }
+        let Some(list) = self.get(member) else { return };
+        let bytes: usize = list.instances().map(|instance| instance.bytes()).sum();
+        let used: usize = self.departed_bytes.values().sum();
+        if used + bytes <= DEPARTED_BYTES_MAX {
+            self.departed_bytes.insert(member.id.clone(), bytes);
+        } else {
+            self.lists.remove(&member.id);
+            self.discarded.insert(member.id.clone());
         }
     }
 
@@ -123,6 +151,8 @@ impl InstanceLists {
     /// Discards the state of a purged member.
     pub(crate) fn forget(&mut self, id: &NodeId) {
         self.lists.remove(id);
+        self.departed_bytes.remove(id);
+        self.discarded.remove(id);
         self.missing.remove(id);
         self.deferred.remove(id);
         self.targets.remove(id);

@@ -68,6 +68,32 @@ fn member_messages(net: &Net) -> u64 {
 }
 
 #[test]
+fn instances_of_members_that_have_left_are_limited() {
+    // Each list has about 0.8 MB, so two of them fit.
+    const COUNT: usize = 80;
+    let large_instances = || {
+        (1..=COUNT as u16).map(|port| {
+            let mut large = instance("shop", port);
+            large.labels = Some(vec!["x".repeat(1_000); 10]);
+            large
+        })
+    };
+    let mut net = Net::joined(&ABCDE, Tuning::default());
+    let leaving = ["b", "c", "d", "e"];
+    for name in leaving {
+        register(&mut net, name, large_instances());
+        net.run_until("a has the list", |net| seen(net.engine("a"), name).len() == COUNT);
+        net.command(name, |engine, now| engine.leave(now)).expect("the node leaves");
+        net.run(Duration::from_secs(10));
+    }
+    assert_eq!(leaving.map(|name| seen(net.engine("a"), name).len()), [COUNT, COUNT, 1, 1]);
+
+    net.start(config("e", &["a"], Tuning::default()), 2);
+    register(&mut net, "e", large_instances());
+    net.run_until("a has the new list", |net| seen(net.engine("a"), "e").len() == COUNT);
+}
+
+#[test]
 fn every_field_of_an_instance_replicates_in_both_codecs() {
     for codec in Codec::ALL {
         let mut net = Net::joined(&[], Tuning::default());
