@@ -56,8 +56,15 @@ impl Value {
     /// Creates a JSON value from unparsed text. Unlike [`json`](Self::json), this preserves all digits of
     /// numbers that would otherwise lose precision.
     pub fn raw(value: &RawValue) -> Result<Self, InvalidValue> {
-        // A `RawValue` is always syntactically valid JSON, so parsing fails only if a number is out of range.
-        let Ok(parsed) = serde_json::from_str(value.get()) else { return Err(InvalidValue::TooLarge) };
+        // A `RawValue` is valid JSON, so only the nesting or a number can exceed the parser's limits. The parser reports
+        // the cause only as text.
+        let parsed = match serde_json::from_str(value.get()) {
+            Ok(parsed) => parsed,
+            Err(error) if error.to_string().starts_with("recursion limit") => {
+                return Err(InvalidValue::TooDeep);
+            }
+            Err(_) => return Err(InvalidValue::TooLarge),
+        };
         let plain = Self::json(&parsed)?;
         if !digits::may_lose_any(value.get()) {
             return Ok(plain);
@@ -201,6 +208,11 @@ mod tests {
         let deepest = nested(VALUE_DEPTH_MAX);
         assert_eq!(Value::json(&deepest).map(|value| value.to_json()), Ok(deepest));
         assert_eq!(Value::json(&nested(VALUE_DEPTH_MAX + 1)), Err(InvalidValue::TooDeep));
+        for depth in [VALUE_DEPTH_MAX + 1, 128, 10_000] {
+            let text = "[".repeat(depth) + &"]".repeat(depth);
+            let raw = RawValue::from_string(text).expect("valid JSON");
+            assert_eq!(Value::raw(&raw), Err(InvalidValue::TooDeep));
+        }
         let forged = nested(120).to_string();
         assert_eq!(Value::Json(forged.as_str().into()).to_json(), serde_json::Value::String(forged));
     }
