@@ -161,7 +161,9 @@ impl Store {
         let places = self.entries.iter_from(text);
         let firsts =
             places.filter(move |(place, _)| core::mem::replace(&mut group, place.group()) != place.group());
-        firsts.filter_map(|(place, _)| {
+        // This test is much cheaper than a read, which matters in a long run of tombstones.
+        let visible = firsts.filter(|(place, entry)| self.is_visible(place, entry));
+        visible.filter_map(|(place, _)| {
             let reading = self.read(place.key(), place.kind())?;
             Some(Entry { key: Key::stored(place.key()), reading })
         })
