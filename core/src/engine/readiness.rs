@@ -23,6 +23,14 @@ impl<S: State> Engine<S> {
         self.update_sync();
     }
 
+    /// Sets whether a node without data stays in [`SyncState::Starting`] until it has reached a seed. A node that has
+    /// no seed other than itself waits for any peer.
+    ///
+    /// By default, a node that finds no peer assumes that it is the first of its cluster. Call this before the first input.
+    pub fn set_require_seed(&mut self, is_required: bool) {
+        self.first_sync.requires_seed = is_required;
+    }
+
     /// Gives up on the missing data of an [incomplete](SyncState::Incomplete) node, which becomes synced. The
     /// data is still merged if a peer supplies it later.
     ///
@@ -55,6 +63,7 @@ impl<S: State> Engine<S> {
         Facts {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
+            has_reached_seed: self.seeds.has_found_any() || self.seeds.are_all_self(),
             has_deficit: self.state.has_deficit(),
             awaits_instances: !self.is_client() && self.instances.is_awaited(self.members()),
             writes: self.state.version().writes,

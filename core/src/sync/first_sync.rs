@@ -11,7 +11,8 @@
 //!
 //! A node that finds no peer becomes synced after a short wait, because it may be the first of its cluster.
 //! That result is provisional, and so is a sync that leaves the store empty: if a multi-batch transfer starts
-//! later, the node returns to syncing. Readiness is never withdrawn.
+//! later, the node returns to syncing. Readiness is never withdrawn. A node that requires a seed makes no such
+//! assumption while it has no data.
 
 use crate::id::NodeId;
 use crate::state::{Batch, Progress};
@@ -98,6 +99,8 @@ pub(crate) struct Peer<'a> {
 pub(crate) struct Facts {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
+    /// Whether a seed has responded, or the node has no seed other than itself.
+    pub(crate) has_reached_seed: bool,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
     pub(crate) awaits_instances: bool,
@@ -119,6 +122,8 @@ pub(crate) struct FirstSync {
     started: Instant,
     deadline: Option<Instant>,
     pub(crate) timeout: Duration,
+    /// Whether a node without data waits for a seed without a time limit.
+    pub(crate) requires_seed: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_writes: u64,
     compared: Compared,
@@ -147,6 +152,7 @@ impl FirstSync {
             started: now,
             deadline: Some(now + ALONE_MIN),
             timeout: STALL_TIMEOUT,
+            requires_seed: false,
             own_writes: 0,
             compared: Compared::None,
             knows_synced_peer: false,
@@ -184,6 +190,12 @@ impl FirstSync {
 
     fn awaits_synced_peer(&self) -> bool {
         self.knows_synced_peer && !self.has_synced_source
+    }
+
+    fn awaits_seed(&self, facts: Facts) -> bool {
+        let has_data = facts.writes > self.own_writes;
+        let has_joined = facts.has_reached_seed && self.status.progressed_at.is_some();
+        self.requires_seed && !has_data && !has_joined
     }
 
     /// Returns the flag that this node sends with its anti-entropy messages.
@@ -257,6 +269,14 @@ impl FirstSync {
 
     /// Updates the state, and returns it if it has changed.
     pub(crate) fn update(&mut self, facts: Facts, now: Instant) -> Option<SyncState> {
+        if self.awaits_seed(facts) {
+            // A comparison with another empty node must not end the sync when the seed responds.
+            self.status.progressed_at = None;
+            self.compared = Compared::None;
+            self.has_synced_source = false;
+            self.knows_synced_peer = false;
+            self.sources.clear();
+        }
         let (state, deadline) = self.evaluate(facts, now);
         self.deadline = deadline;
         self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
@@ -275,6 +295,9 @@ impl FirstSync {
         use SyncState::{Incomplete, Starting, Synced, Syncing};
         if self.status.state == Synced && !facts.has_deficit {
             return (Synced, None);
+        }
+        if self.awaits_seed(facts) {
+            return (Starting, None);
         }
         let needed = if facts.is_alone { Compared::Leaving } else { Compared::Staying };
         let (state, until, next) = match self.status.progressed_at {
@@ -309,8 +332,14 @@ impl FirstSync {
 mod tests {
     use super::*;
 
-    const JOINED: Facts =
-        Facts { is_joining: false, is_alone: false, has_deficit: false, awaits_instances: false, writes: 5 };
+    const JOINED: Facts = Facts {
+        is_joining: false,
+        is_alone: false,
+        has_reached_seed: true,
+        has_deficit: false,
+        awaits_instances: false,
+        writes: 5,
+    };
     const PARTIAL: Facts = Facts { has_deficit: true, ..JOINED };
     const FIRST: (Batch, Option<Progress>) =
         (Batch { is_first: true, is_progress: true }, Some(Progress { here: 1, there: 5 }));

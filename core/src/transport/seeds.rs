@@ -82,6 +82,11 @@ impl Seeds {
         self.0.iter().all(|seed| seed.is_self)
     }
 
+    /// Returns `true` if another node has responded at one of the addresses.
+    pub(crate) fn has_found_any(&self) -> bool {
+        self.0.iter().any(|seed| seed.found.is_some())
+    }
+
     fn seed(&mut self, address: &Address) -> Option<&mut Seed> {
         self.0.iter_mut().find(|seed| seed.address == *address)
     }

@@ -225,3 +225,50 @@ fn node_behind_a_one_way_partition_is_ready_in_bounded_time() {
         assert_eq!((state(&net, "b"), is_ready(&net, "b")), (SyncState::Incomplete, true));
     }
 }
+
+fn start_requiring_seed(net: &mut Net, name: &str, seeds: &[&str]) {
+    net.start(config(name, seeds, paced()), 1);
+    net.command(name, |engine, _| engine.set_require_seed(true));
+}
+
+#[test]
+fn node_that_requires_a_seed_is_ready_only_with_the_data_of_that_seed() {
+    let mut net = filled(&["a"], paced(), KEYS);
+    net.cut(&["a"], &["b", "c"]);
+    start_requiring_seed(&mut net, "b", &["a"]);
+    write(&mut net, "b", "local");
+    // This peer is not a seed, and has none of the cluster's data.
+    net.start(config("c", &["b"], paced()), 1);
+    net.run(STALL_TIMEOUT * 2);
+    assert_eq!(state(&net, "b"), SyncState::Starting);
+    assert!(!is_ready(&net, "b"));
+
+    net.cuts.clear();
+    net.command("b", |engine, now| engine.join(crate::net::address("a"), now));
+    net.run_until("b is ready", |net| is_ready(net, "b"));
+    assert_eq!(state(&net, "b"), SyncState::Synced);
+    assert_eq!(net.engine("b").state().len(), KEYS + 1);
+}
+
+#[test]
+fn new_cluster_that_requires_a_seed_is_ready_with_its_second_node() {
+    for seeds in [&["a"][..], &["a", "b"]] {
+        let mut net = Net::joined(&[], paced());
+        start_requiring_seed(&mut net, "a", seeds);
+        net.run(STALL_TIMEOUT * 2);
+        assert!(!is_ready(&net, "a"));
+        start_requiring_seed(&mut net, "b", seeds);
+        net.run(Duration::from_secs(40));
+        assert_eq!(state(&net, "a"), SyncState::Synced);
+        assert_eq!(state(&net, "b"), SyncState::Synced);
+    }
+}
+
+#[test]
+fn node_with_data_does_not_wait_for_a_required_seed() {
+    let store = filled(&["b"], paced(), 1).engine("b").state().clone();
+    let mut net = Net::joined(&[], paced());
+    net.add(config("b", &["a"], paced()), store);
+    net.command("b", |engine, _| engine.set_require_seed(true));
+    run_until_synced(&mut net, "b");
+}

@@ -66,6 +66,7 @@ pub struct NodeBuilder {
     pub(super) listen: Option<String>,
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<String>,
+    pub(super) require_seed: bool,
     pub(super) tags: Tags,
     pub(super) zone_tag: Option<String>,
     pub(super) crash_detection: CrashDetection,
@@ -168,6 +169,16 @@ impl NodeBuilder {
     #[must_use]
     pub fn join(mut self, url: impl Into<String>) -> Self {
         self.join.push(url.into());
+        self
+    }
+
+    /// Sets whether a node without data stays unready until it has reached a [seed](Self::join). A node that has no seed
+    /// other than itself waits for any peer.
+    ///
+    /// By default, a node that finds no peer within 10 s assumes that it is the first of its cluster.
+    #[must_use]
+    pub fn require_seed(mut self, is_required: bool) -> Self {
+        self.require_seed = is_required;
         self
     }
 

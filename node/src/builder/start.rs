@@ -160,6 +160,7 @@ impl NodeBuilder {
         engine.set_zone_tag(&zone_tag);
         engine.set_crash_detection(self.crash_detection);
         engine.set_ack_limit(self.ack_limit);
+        engine.set_require_seed(self.require_seed);
         engine.rejoin(contacts, clock.now());
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(crate::write::micros(timeout));

@@ -82,6 +82,7 @@ pub(crate) fn known() -> Vec<Key> {
         node("listen", Allowed::Text, Some(DEFAULT_LISTEN.into())),
         node("advertise", Allowed::Text, None),
         node("join", Allowed::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
+        node("require_seed", Allowed::Bool, Some(false.into())),
         node("tags", Allowed::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", Allowed::Services, Some(json!([]))),

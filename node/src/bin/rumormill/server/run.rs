@@ -76,6 +76,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         builder = builder.zone_tag(zone_tag);
     }
     builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
+    builder = builder.require_seed(settings.require_seed);
     for url in &settings.join {
         builder = builder.join(url);
     }
