@@ -63,11 +63,21 @@ impl<S: State> Engine<S> {
         Facts {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
-            has_reached_seed: self.seeds.has_found_any() || self.seeds.are_all_self(),
+            has_reached_seed: self.has_reached_seed(),
             has_deficit: self.state.has_deficit(),
             awaits_instances: !self.is_client() && self.instances.is_awaited(self.members()),
             writes: self.state.version().writes,
         }
+    }
+
+    fn has_reached_seed(&self) -> bool {
+        if !self.first_sync.requires_seed || self.seeds.has_found_any() || self.seeds.are_all_self() {
+            return true;
+        }
+        // A seed that has dialled this node is not dialled in return.
+        let peers = self.links.peers();
+        let mut addresses = peers.iter().filter_map(|peer| self.members().member(peer)?.address.as_ref());
+        addresses.any(|address| self.seeds.unanswered().any(|seed| seed == address))
     }
 
     pub(super) fn sync_flag(&self) -> SyncFlag {

@@ -99,7 +99,7 @@ pub(crate) struct Peer<'a> {
 pub(crate) struct Facts {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
-    /// Whether a seed has responded, or the node has no seed other than itself.
+    /// Whether a seed has responded, or the node needs no response from one.
     pub(crate) has_reached_seed: bool,
     pub(crate) has_deficit: bool,
     /// Whether the instances of an active member are known to be missing.
@@ -195,7 +195,7 @@ impl FirstSync {
     fn awaits_seed(&self, facts: Facts) -> bool {
         let has_data = facts.writes > self.own_writes;
         let has_joined = facts.has_reached_seed && self.status.progressed_at.is_some();
-        self.requires_seed && !has_data && !has_joined
+        self.requires_seed && !self.status.is_ready && !has_data && !has_joined
     }
 
     /// Returns the flag that this node sends with its anti-entropy messages.
