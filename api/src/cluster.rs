@@ -1,18 +1,9 @@
 //! HTTP API bodies for service discovery: members with their services, key owners, and DNS status.
 
-use crate::http::{MemberView, ServiceView};
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// An event of `GET watch/cluster`: a snapshot of all members and services.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct ClusterView {
-    /// All known members, sorted by name.
-    pub members: Vec<MemberView>,
-    /// All known services, sorted by node and service name.
-    pub services: Vec<ServiceView>,
-}
+pub use crate::compat::ClusterView;
 
 /// Response to `GET owners/{key}`, and an event of `GET watch/owners/{key}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

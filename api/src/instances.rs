@@ -1,7 +1,6 @@
 //! HTTP API bodies for service instances. Each is a superset of a released body, so that old and new clients
 //! and nodes understand each other. The OpenAPI document keeps the released names.
 
-use crate::cluster::ClusterView;
 use crate::http::{MemberView, ServiceView};
 use rumormill_core::{Health, Instance, Member, NodeId, Service, Tags, TtlCheck, Weights};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -129,14 +128,6 @@ impl From<ServiceView> for InstanceView {
     }
 }
 
-impl From<InstanceView> for ServiceView {
-    fn from(
-        InstanceView { node, name, health, reason, address, port, tags, ttl_ms, .. }: InstanceView,
-    ) -> Self {
-        Self { node, name, health, reason, address, port, tags, ttl_ms }
-    }
-}
-
 /// Deserialises instances, and supplies the IDs that a released node omits.
 fn read_instances<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceView>, D::Error> {
     let mut instances = Vec::<InstanceView>::deserialize(d)?;
@@ -187,18 +178,6 @@ impl Catalog {
     /// Returns the member with the given name.
     pub fn member(&self, id: &NodeId) -> Option<&MemberView> {
         self.members.binary_search_by(|member| member.id.cmp(id)).ok().map(|at| &self.members[at])
-    }
-}
-
-impl From<ClusterView> for Catalog {
-    fn from(ClusterView { members, services }: ClusterView) -> Self {
-        Self { members, instances: services.into_iter().map(Into::into).collect() }
-    }
-}
-
-impl From<Catalog> for ClusterView {
-    fn from(Catalog { members, instances }: Catalog) -> Self {
-        Self { members, services: instances.into_iter().map(Into::into).collect() }
     }
 }
 

@@ -7,6 +7,7 @@
 
 pub mod http;
 pub mod cluster;
+mod compat;
 mod extension;
 mod facts;
 pub mod history;

@@ -7,9 +7,7 @@ pub(crate) mod saved;
 
 use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::convert;
 use crate::runtime::disk::FlushError;
-use rumormill_api::ServiceView;
 use rumormill_core::{Engine, Health, Instance, Instant, InvalidMetadata, Service, Store, Tags};
 
 /// An error from publishing a service or tags. Nothing was changed.
@@ -273,14 +271,5 @@ impl NodeHandle {
             driver.engine.withdraw(&name, now)
         })
         .await
-    }
-
-    /// Returns one service for each instance of each known member, ordered by node and service name.
-    /// [`catalog`](Self::catalog) also returns their IDs and labels.
-    ///
-    /// # Errors
-    /// Fails if the node has stopped.
-    pub async fn services(&self) -> Result<Vec<ServiceView>, Stopped> {
-        self.call(|driver| convert::services(&driver.engine)).await
     }
 }

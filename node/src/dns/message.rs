@@ -1,6 +1,6 @@
 //! Parses a DNS query and encodes the response.
 
-use super::zone::{APEX, SERVICES, Zone};
+use super::zone::Zone;
 use hickory_proto::op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode};
 use hickory_proto::rr::rdata::{CNAME, NS, SOA};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
@@ -27,7 +27,7 @@ pub(super) enum Transport {
 
 /// The data that queries are answered from.
 pub(super) struct Source<'a> {
-    pub(super) zone: &'a Zone,
+    pub(super) zones: &'a [Zone],
     pub(super) ttl_s: u32,
     /// A node that is not ready knows neither that a name does not exist nor all instances of a service.
     pub(super) is_ready: bool,
@@ -60,7 +60,12 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
     response.metadata.response_code = match &request.queries[..] {
         _ if request.version() > 0 => ResponseCode::BADVERS,
         _ if asked.op_code != OpCode::Query => ResponseCode::NotImp,
-        [query] if is_served(query) => source.answer(query, &mut response),
+        [query]
+            if is_served(query)
+                && let Some(zone) = source.zone_of(&query.name) =>
+        {
+            source.answer(query, zone, &mut response)
+        }
         [_] => ResponseCode::Refused,
         _ => ResponseCode::FormErr,
     };
@@ -82,29 +87,31 @@ fn question_before_opt(bytes: &[u8]) -> Option<Query> {
 }
 
 fn is_served(query: &Query) -> bool {
-    APEX.zone_of(&query.name)
-        && matches!(query.query_class, DNSClass::IN | DNSClass::ANY)
+    matches!(query.query_class, DNSClass::IN | DNSClass::ANY)
         && !matches!(query.query_type, RecordType::AXFR | RecordType::IXFR)
 }
 
 impl Source<'_> {
-    fn answer(&self, query: &Query, response: &mut Message) -> ResponseCode {
+    /// Returns the innermost zone that contains a name.
+    fn zone_of(&self, name: &Name) -> Option<&Zone> {
+        let zones = self.zones.iter().filter(|zone| zone.apex().zone_of(name));
+        zones.max_by_key(|zone| zone.apex().num_labels())
+    }
+
+    fn answer<'a>(&'a self, query: &Query, mut zone: &'a Zone, response: &mut Message) -> ResponseCode {
         response.metadata.authoritative = true;
         let mut name = query.name.clone();
         for _ in 0..ALIASES_MAX {
             let found = self.select(&name, query.query_type);
-            let is_known = !found.is_empty() || self.zone.records(&name).is_some_and(|all| !all.is_empty());
-            if !self.is_ready && (!is_known || SERVICES.zone_of(&name)) {
+            let is_known = !found.is_empty() || zone.records(&name).is_some_and(|all| !all.is_empty());
+            if !self.is_ready && (!is_known || zone.is_service_name(&name)) {
                 break;
             }
             let alias = match found.first().map(|record| &record.data) {
                 None => {
                     // The SOA record sets the TTL for negative caching (RFC 2308).
-                    response.authorities = self.select(&APEX, RecordType::SOA);
-                    return self
-                        .zone
-                        .records(&name)
-                        .map_or(ResponseCode::NXDomain, |_| ResponseCode::NoError);
+                    response.authorities = self.select(zone.apex(), RecordType::SOA);
+                    return zone.records(&name).map_or(ResponseCode::NXDomain, |_| ResponseCode::NoError);
                 }
                 Some(RData::CNAME(CNAME(alias))) if query.query_type != RecordType::CNAME => {
                     Some(alias.clone())
@@ -114,7 +121,10 @@ impl Source<'_> {
             response.additionals = self.addresses_of_targets(&found);
             response.answers.extend(found);
             match alias {
-                Some(alias) if APEX.zone_of(&alias) => name = alias,
+                Some(alias) if let Some(next) = self.zone_of(&alias) => {
+                    zone = next;
+                    name = alias;
+                }
                 _ => return ResponseCode::NoError,
             }
         }
@@ -127,14 +137,15 @@ impl Source<'_> {
     fn select(&self, name: &Name, wanted: RecordType) -> Vec<Record> {
         let record = |data: &RData| Record::from_rdata(name.clone(), self.ttl_s, data.clone());
         let is_wanted = |data: &RData| wanted == RecordType::ANY || wanted == data.record_type();
-        if *name == *APEX {
+        let Some(zone) = self.zone_of(name) else { return Vec::new() };
+        if name == zone.apex() {
             // The zone is never transferred, so the serial, refresh, retry and expire values are arbitrary. It is
             // never delegated either, so it is its own name server, like the locally served zones of RFC 6303.
-            let soa = SOA::new(APEX.clone(), Name::root(), 1, 3_600, 600, 86_400, self.ttl_s);
-            let all = [RData::SOA(soa), RData::NS(NS(APEX.clone()))];
+            let soa = SOA::new(zone.apex().clone(), Name::root(), 1, 3_600, 600, 86_400, self.ttl_s);
+            let all = [RData::SOA(soa), RData::NS(NS(zone.apex().clone()))];
             return all.iter().filter(|data| is_wanted(data)).map(record).collect();
         }
-        let all = self.zone.records(name).into_iter().flatten();
+        let all = zone.records(name).into_iter().flatten();
         let (mut aliases, mut found): (Vec<&RData>, Vec<&RData>) =
             all.partition(|it| matches!(it, RData::CNAME(_)));
         found.retain(|data| is_wanted(data));

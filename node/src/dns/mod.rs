@@ -1,8 +1,9 @@
-//! An authoritative DNS server for the zone `rumormill.`, over UDP and TCP.
+//! An authoritative DNS server for `rumormill.` or other [domains](Domain), over UDP and TCP.
 //!
 //! `zone` builds records from the members and services, `message` answers queries from them, and this file
 //! manages the connections. The server never forwards or recurses.
 
+mod domain;
 mod message;
 mod udp;
 mod zone;
@@ -22,6 +23,11 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 use zone::Zone;
+
+pub use domain::{Domain, InvalidDomain};
+
+/// The default datacenter label, which is Consul's.
+const DEFAULT_DATACENTER: &str = "dc1";
 
 /// Maximum number of TCP connections. Beyond it, the oldest is closed.
 const CONNECTIONS_MAX: usize = 128;
@@ -43,6 +49,8 @@ pub struct DnsServer {
     udp: udp::Socket,
     tcp: TcpListener,
     local: SocketAddr,
+    domains: Vec<Domain>,
+    datacenter: String,
 }
 
 impl DnsServer {
@@ -54,7 +62,27 @@ impl DnsServer {
     pub async fn bind(listen: &str) -> io::Result<Self> {
         let tcp = TcpListener::bind(listen).await?;
         let local = tcp.local_addr()?;
-        Ok(Self { udp: udp::Socket::bind(local).await?, tcp, local })
+        Ok(Self {
+            udp: udp::Socket::bind(local).await?,
+            tcp,
+            local,
+            domains: vec![Domain::default()],
+            datacenter: DEFAULT_DATACENTER.to_owned(),
+        })
+    }
+
+    /// Sets the domains under which the server answers. The default is `rumormill`.
+    #[must_use]
+    pub fn domains(mut self, domains: impl IntoIterator<Item = Domain>) -> Self {
+        self.domains = domains.into_iter().collect();
+        self
+    }
+
+    /// Sets the label that a name may have before its domain, as in `shop.service.dc1.consul`. The default is `dc1`.
+    #[must_use]
+    pub fn datacenter(mut self, name: impl Into<String>) -> Self {
+        self.datacenter = name.into();
+        self
     }
 
     /// Returns the address that the server is bound to.
@@ -72,8 +100,10 @@ impl DnsServer {
         let responder = Arc::new(Responder {
             node: node.clone(),
             ttl_s,
+            domains: self.domains,
+            datacenter: self.datacenter,
             wait_until: Instant::now() + STARTUP_WAIT,
-            cache: Mutex::new(Cache { changes, zone: None }),
+            cache: Mutex::new(Cache { changes, zones: None }),
         });
         let host = node.address().host().to_owned();
         if host.trim_matches(['[', ']']).parse::<IpAddr>().is_err() {
@@ -98,37 +128,43 @@ impl DnsServer {
 /// Returns the status of the node's DNS server, or `None` if it is not enabled.
 pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped> {
     let Some(listen) = node.0.dns.get() else { return Ok(None) };
-    let zone = Zone::new(&*node.catalog().await?);
+    let zone = Zone::new(Domain::default(), DEFAULT_DATACENTER, &*node.catalog().await?);
     Ok(Some(DnsView { listen: listen.to_string(), left_out: zone.left_out.into_iter().collect() }))
 }
 
 struct Responder {
     node: NodeHandle,
     ttl_s: u32,
+    domains: Vec<Domain>,
+    datacenter: String,
     /// Until when a query waits for the node to become ready.
     wait_until: Instant,
     cache: Mutex<Cache>,
 }
 
-/// The cached zone. It is rebuilt on the first query after a change, so responses are never staler than the
+/// The cached zones. They are rebuilt on the first query after a change, so responses are never staler than the
 /// member list and an idle server does no work.
 struct Cache {
     changes: watch::Receiver<(u64, usize)>,
-    zone: Option<Zone>,
+    zones: Option<Vec<Zone>>,
 }
 
 impl Responder {
     async fn respond(&self, query: &[u8], transport: Transport) -> Option<Vec<u8>> {
         let is_ready = timeout_at(self.wait_until, self.node.gate_opened()).await == Ok(Ok(()));
-        let Cache { changes, zone } = &mut *self.cache.lock().await;
+        let Cache { changes, zones } = &mut *self.cache.lock().await;
         if changes.borrow_and_update().has_changed() {
-            *zone = None;
+            *zones = None;
         }
-        let zone = match zone {
-            Some(zone) => zone,
-            None => zone.insert(Zone::new(&*self.node.catalog().await.ok()?)),
+        let zones = match zones {
+            Some(zones) => zones,
+            None => {
+                let catalog = self.node.catalog().await.ok()?;
+                let build = |domain: &Domain| Zone::new(domain.clone(), &self.datacenter, &catalog);
+                zones.insert(self.domains.iter().map(build).collect())
+            }
         };
-        message::respond(query, transport, &message::Source { zone, ttl_s: self.ttl_s, is_ready })
+        message::respond(query, transport, &message::Source { zones, ttl_s: self.ttl_s, is_ready })
     }
 }
 

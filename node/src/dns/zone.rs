@@ -1,84 +1,152 @@
-//! Builds DNS records from members and services. This module performs no I/O.
+//! Builds the DNS records of one domain from members and services. This module performs no I/O.
 
-use crate::cluster::{self, healthiest_instances, is_label, usable_instance};
+use super::domain::{Domain, parse_name};
+use crate::cluster::{self, is_eligible, is_label, retain_healthiest, usable_instance};
 use data_encoding::HEXLOWER;
 use hickory_proto::rr::rdata::{CNAME, SRV};
 use hickory_proto::rr::{Name, RData};
 use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::{Address, Health, NodeId, Status};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
-use std::sync::LazyLock;
 
-/// The name of the zone.
-pub(super) static APEX: LazyLock<Name> = LazyLock::new(|| name(&[]).expect("it is one label"));
-
-/// The parent of all service names.
-pub(super) static SERVICES: LazyLock<Name> = LazyLock::new(|| name(&["service"]).expect("a valid label"));
-
-#[derive(Default)]
 pub(super) struct Zone {
-    /// The records by name. Empty non-terminals are included (RFC 8020).
-    records: HashMap<Name, HashSet<RData>>,
+    domain: Domain,
+    /// The label that may precede the domain, in lower case.
+    datacenter: String,
+    /// The address records under `node` and `addr`. Empty non-terminals are included (RFC 8020).
+    hosts: HashMap<Name, Vec<RData>>,
+    /// The eligible instances of each service, by its name in lower case.
+    services: HashMap<String, Vec<Endpoint>>,
     /// Descriptions of the nodes, services and addresses that DNS cannot represent.
     pub(super) left_out: BTreeSet<String>,
 }
 
+/// The records of an instance, and the attributes by which a query selects it.
+struct Endpoint {
+    host: RData,
+    /// `None` if the instance has no port.
+    srv: Option<RData>,
+    health: Health,
+    labels: Vec<String>,
+}
+
 impl Zone {
-    pub(super) fn new(catalog: &Catalog) -> Self {
+    pub(super) fn new(domain: Domain, datacenter: &str, catalog: &Catalog) -> Self {
         let catalog = &*before_leaving(catalog);
-        let mut zone = Self::default();
-        zone.records.entry(APEX.clone()).or_default();
-        catalog.members.iter().for_each(|member| zone.add_node(member));
-        let mut services: BTreeMap<String, Vec<InstanceView>> = BTreeMap::new();
-        for service in &catalog.instances {
-            if !is_label(&service.name) {
-                zone.left_out.insert(format!("service '{}'", service.name));
-            } else if let Some(service) = usable_instance(service) {
-                services.entry(service.name.to_ascii_lowercase()).or_default().push(service);
-            } else {
-                zone.left_out
-                    .insert(format!("the address of service '{}' on '{}'", service.id, service.node));
-            }
+        let mut zone = Self {
+            domain,
+            datacenter: datacenter.to_ascii_lowercase(),
+            hosts: HashMap::new(),
+            services: HashMap::new(),
+            left_out: BTreeSet::new(),
+        };
+        for member in &catalog.members {
+            zone.add_node(member);
         }
-        for (label, instances) in services {
-            zone.add_service(&label, &healthiest_instances(instances, catalog));
+        for instance in &catalog.instances {
+            zone.add_instance(instance, catalog);
         }
         zone
     }
 
+    pub(super) fn apex(&self) -> &Name {
+        &self.domain.apex
+    }
+
     /// Returns the records of a name, or `None` if it does not exist. Names are case-insensitive.
-    pub(super) fn records(&self, name: &Name) -> Option<&HashSet<RData>> {
-        self.records.get(name)
+    pub(super) fn records(&self, name: &Name) -> Option<Vec<&RData>> {
+        let labels = self.relative_labels(name)?;
+        let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
+        match labels[..] {
+            [] | ["service"] | ["_tcp" | "_udp", "service"] | ["_tcp"] => Some(Vec::new()),
+            [.., "node" | "addr"] => Some(self.hosts.get(&self.domain.name(&labels)?)?.iter().collect()),
+            // The form of RFC 2782. As in Consul, the second label can be a tag, and `service` is optional.
+            [service, protocol, "service"] | [service, protocol]
+                if service.starts_with('_') && protocol.starts_with('_') =>
+            {
+                let tag = if matches!(protocol, "_tcp" | "_udp") { None } else { Some(&protocol[1..]) };
+                let mut records = self.service_records(&service[1..], tag)?;
+                records.retain(|record| matches!(record, RData::SRV(_)));
+                Some(records)
+            }
+            [service, "service"] => self.service_records(service, None),
+            [ref tag @ .., service, "service"] => self.service_records(service, Some(&tag.join("."))),
+            _ => None,
+        }
+    }
+
+    /// Returns `true` if the records of a name depend on the instances of all members.
+    pub(super) fn is_service_name(&self, name: &Name) -> bool {
+        let labels = self.relative_labels(name).unwrap_or_default();
+        labels.last().is_some_and(|last| last != "node" && last != "addr")
+    }
+
+    /// Returns the labels that precede the datacenter and the domain, in lower case.
+    fn relative_labels(&self, name: &Name) -> Option<Vec<String>> {
+        if !self.apex().zone_of(name) {
+            return None;
+        }
+        let count = name.iter().len() - self.apex().iter().len();
+        let lower_case = |label| String::from_utf8_lossy(label).to_ascii_lowercase();
+        let mut labels: Vec<String> = name.iter().take(count).map(lower_case).collect();
+        // A datacenter with one of these names would hide the names that omit it.
+        labels
+            .pop_if(|last| *last == self.datacenter && !matches!(last.as_str(), "service" | "node" | "addr"));
+        Some(labels)
+    }
+
+    fn service_records(&self, service: &str, tag: Option<&str>) -> Option<Vec<&RData>> {
+        let mut endpoints: Vec<&Endpoint> = self.services.get(service)?.iter().collect();
+        if let Some(tag) = tag {
+            endpoints.retain(|endpoint| endpoint.labels.iter().any(|label| label.eq_ignore_ascii_case(tag)));
+        }
+        if self.domain.follows_consul() {
+            endpoints.retain(|endpoint| endpoint.health != Health::Down);
+        } else {
+            retain_healthiest(&mut endpoints, |endpoint| endpoint.health);
+        }
+        let exists_without_records = tag.is_none() && !self.domain.follows_consul();
+        if endpoints.is_empty() && !exists_without_records {
+            return None;
+        }
+        let mut records: HashSet<&RData> = endpoints.iter().map(|endpoint| &endpoint.host).collect();
+        // A name has either address records or a CNAME, never both.
+        if records.iter().any(|host| host.ip_addr().is_some()) {
+            records.retain(|host| host.ip_addr().is_some());
+        }
+        records.extend(endpoints.iter().filter_map(|endpoint| endpoint.srv.as_ref()));
+        Some(records.into_iter().collect())
     }
 
     fn add_node(&mut self, member: &MemberView) {
         let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
-        match node_name(&member.id).zip(host(address.host())) {
-            Some((name, host)) => self.add(name, member.status.is_active().then_some(host)),
+        match self.node_name(&member.id).zip(host(address.host())) {
+            Some((name, host)) => self.add_host(name, member.status.is_active().then_some(host)),
             None => drop(self.left_out.insert(format!("node '{}'", member.id))),
         }
     }
 
-    fn add_service(&mut self, label: &str, instances: &[InstanceView]) {
-        let (mut hosts, mut ports) = (Vec::new(), Vec::new());
-        for instance in instances {
-            let Some(host) = instance.address.as_deref().and_then(host) else { continue };
-            if let Some((port, target)) = instance.port.zip(self.target(instance, &host)) {
-                ports.push(RData::SRV(SRV::new(1, weight(instance), port, target)));
-            }
-            hosts.push(host);
+    fn add_instance(&mut self, instance: &InstanceView, catalog: &Catalog) {
+        if !is_label(&instance.name) {
+            self.left_out.insert(format!("service '{}'", instance.name));
+            return;
         }
-        // A name has either address records or a CNAME, never both.
-        if hosts.iter().any(|host| host.ip_addr().is_some()) {
-            hosts.retain(|host| host.ip_addr().is_some());
-        }
-        // The RFC 2782 form, which client libraries query.
-        for name in ["_tcp", "_udp"].iter().filter_map(|it| name(&[&format!("_{label}"), it, "service"])) {
-            self.add(name, ports.clone());
-        }
-        self.add(name(&[label, "service"]).expect("the label was checked"), hosts.into_iter().chain(ports));
+        let Some(usable) = usable_instance(instance) else {
+            self.left_out.insert(format!("the address of service '{}' on '{}'", instance.id, instance.node));
+            return;
+        };
+        let endpoint = if is_eligible(instance, catalog) { self.endpoint(&usable) } else { None };
+        self.services.entry(instance.name.to_ascii_lowercase()).or_default().extend(endpoint);
+    }
+
+    fn endpoint(&mut self, instance: &InstanceView) -> Option<Endpoint> {
+        let host = host(instance.address.as_deref()?)?;
+        let target = self.target(instance, &host);
+        let srv = instance.port.zip(target).map(|(port, target)| SRV::new(1, weight(instance), port, target));
+        let labels = cluster::labels(instance).into_owned();
+        Some(Endpoint { host, srv: srv.map(RData::SRV), health: instance.health, labels })
     }
 
     /// Returns the target of an SRV record, which must not be an alias. It is the instance's host name, the
@@ -87,22 +155,36 @@ impl Zone {
         if let RData::CNAME(CNAME(name)) = host {
             return Some(name.clone());
         }
-        let node = node_name(&instance.node);
-        if node.as_ref().and_then(|node| self.records(node)).is_some_and(|all| all.iter().eq([host])) {
-            return node;
+        if let Some(node) = self.node_name(&instance.node)
+            && self.hosts.get(&node).is_some_and(|records| records.iter().eq([host]))
+        {
+            return Some(node);
         }
         let digits = match host.ip_addr()? {
             IpAddr::V4(address) => HEXLOWER.encode(&address.octets()),
             IpAddr::V6(address) => HEXLOWER.encode(&address.octets()),
         };
-        name(&[&digits, "addr"]).inspect(|name| self.add(name.clone(), [host.clone()]))
+        let name = self.domain.name(&[&digits, "addr"])?;
+        self.add_host(name.clone(), Some(host.clone()));
+        Some(name)
     }
 
-    fn add(&mut self, name: Name, records: impl IntoIterator<Item = RData>) {
+    fn add_host(&mut self, name: Name, record: Option<RData>) {
         for labels in 1..name.iter().len() {
-            self.records.entry(name.trim_to(labels)).or_default();
+            self.hosts.entry(name.trim_to(labels)).or_default();
         }
-        self.records.entry(name).or_default().extend(records);
+        let records = self.hosts.entry(name).or_default();
+        if let Some(record) = record
+            && !records.contains(&record)
+        {
+            records.push(record);
+        }
+    }
+
+    /// Returns the name of a node. Dots in its ID separate labels, as in the host name that it often contains.
+    fn node_name(&self, node: &NodeId) -> Option<Name> {
+        let labels: Vec<&str> = node.as_str().split('.').chain(["node"]).collect();
+        self.domain.name(&labels)
     }
 }
 
@@ -127,27 +209,11 @@ fn weight(instance: &InstanceView) -> u16 {
     weight.try_into().unwrap_or(u16::MAX)
 }
 
-/// Returns the name of a node. Dots in its ID separate labels, as in the host name that it often contains.
-fn node_name(node: &NodeId) -> Option<Name> {
-    name(&Vec::from_iter(node.as_str().split('.').chain(["node"])))
-}
-
-/// Returns a name in the zone, or `None` if a label is invalid.
-fn name(labels: &[&str]) -> Option<Name> {
-    absolute(&[labels, &["rumormill"]].concat())
-}
-
-fn absolute(labels: &[&str]) -> Option<Name> {
-    let is_plain = labels.iter().all(|label| is_label(label));
-    Name::from_labels(labels.iter().map(|label| label.as_bytes())).ok().filter(|_| is_plain)
-}
-
 /// Returns the A, AAAA or CNAME record for a host.
 fn host(text: &str) -> Option<RData> {
     let text = cluster::host(text)?;
     if let Ok(address) = text.parse::<IpAddr>() {
         return Some(address.into());
     }
-    let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
-    absolute(&labels).map(|name| RData::CNAME(CNAME(name)))
+    parse_name(text).map(|name| RData::CNAME(CNAME(name)))
 }

@@ -1,7 +1,7 @@
 //! Pure conversions from engine state to API types.
 
 use rumormill_api::exact::{self, Json};
-use rumormill_api::{EntryView, InstanceView, MemberView, ReportView, ServiceView};
+use rumormill_api::{EntryView, InstanceView, MemberView, ReportView};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Report;
 use rumormill_core::{Engine, Instant, Kind, NodeId, State, Store};
@@ -33,10 +33,6 @@ pub(crate) fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
 
 pub(crate) fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {
     engine.instances().map(|(member, instance)| InstanceView::new(member, &instance)).collect()
-}
-
-pub(crate) fn services(engine: &Engine<Store>) -> Vec<ServiceView> {
-    instances(engine).into_iter().map(Into::into).collect()
 }
 
 fn report(engine: &Engine<Store>, at: Instant, said: &Report) -> ReportView {

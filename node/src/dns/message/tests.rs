@@ -1,4 +1,5 @@
 use super::*;
+use crate::dns::Domain;
 use serde_json::json;
 
 /// Builds a zone with one node (`n00`, `n01`, …) per service. Each row is the service's name, address and
@@ -16,7 +17,11 @@ fn zone(services: &[[&str; 4]]) -> Zone {
             (member, service)
         })
         .unzip();
-    Zone::new(&serde_json::from_value(json!({ "members": members, "services": services })).expect("a view"))
+    Zone::new(
+        Domain::default(),
+        "dc1",
+        &serde_json::from_value(json!({ "members": members, "services": services })).expect("a view"),
+    )
 }
 
 fn query(name: &str, kind: &str) -> Message {
@@ -26,7 +31,7 @@ fn query(name: &str, kind: &str) -> Message {
 }
 
 fn ask(query: &Message, transport: Transport, zone: &Zone) -> Message {
-    let source = Source { zone, ttl_s: 0, is_ready: true };
+    let source = Source { zones: std::slice::from_ref(zone), ttl_s: 0, is_ready: true };
     let bytes = respond(&query.to_vec().expect("it encodes"), transport, &source).expect("a response");
     let response = Message::from_vec(&bytes).expect("it decodes");
     assert_eq!(response.to_vec().expect("it encodes").len(), bytes.len(), "nothing follows the records");
@@ -98,7 +103,7 @@ fn long_answers_are_shuffled_and_truncated() {
 
 #[test]
 fn malformed_query_gets_formerr_and_unready_node_servfail() {
-    let source = Source { zone: &zone(&[]), ttl_s: 0, is_ready: false };
+    let source = Source { zones: &[zone(&[])], ttl_s: 0, is_ready: false };
     let code = |bytes: &[u8]| {
         let response = respond(bytes, Transport::Udp, &source)?;
         assert_eq!(respond(&response, Transport::Udp, &source), None);
@@ -113,7 +118,8 @@ fn malformed_query_gets_formerr_and_unready_node_servfail() {
 
 #[test]
 fn node_that_is_not_ready_does_not_return_a_partial_list_of_instances() {
-    let source = Source { zone: &zone(&[["shop", "10.0.0.9", "down", "alive"]]), ttl_s: 0, is_ready: false };
+    let source =
+        Source { zones: &[zone(&[["shop", "10.0.0.9", "down", "alive"]])], ttl_s: 0, is_ready: false };
     let code = |name, kind| {
         let bytes = query(name, kind).to_vec().expect("it encodes");
         let response = respond(&bytes, Transport::Udp, &source).expect("a response");
@@ -144,7 +150,7 @@ fn leaving_node_answers_as_before_and_maintenance_is_never_a_fallback() {
         instance("b", "shop", 85, "up"),
     ];
     let catalog = json!({ "members": [member("a"), member("b")], "services": services });
-    let zone = Zone::new(&serde_json::from_value(catalog).expect("a catalog"));
+    let zone = Zone::new(Domain::default(), "dc1", &serde_json::from_value(catalog).expect("a catalog"));
     for (name, kind, records) in [
         ("shop.service.rumormill.", "SRV", "1 5 81 a.node.rumormill."),
         ("slow.service.rumormill.", "SRV", "1 2 83 a.node.rumormill."),
@@ -155,5 +161,59 @@ fn leaving_node_answers_as_before_and_maintenance_is_never_a_fallback() {
         let response = ask(&query(name, kind), Transport::Udp, &zone);
         let answers = Vec::from_iter(response.answers.iter().map(|it| it.data.to_string())).join(", ");
         assert_eq!((response.metadata.response_code, &*answers), (ResponseCode::NoError, records), "{name}");
+    }
+}
+
+#[test]
+fn tags_datacenter_and_domain_select_the_instances() {
+    use ResponseCode::{NXDomain, NoError, ServFail};
+    let member = json!({ "id": "n1", "status": "alive", "generation": 1, "incarnation": 1, "tags": {},
+        "address": "ws://10.0.0.1:7700/gossip", "is_self": false, "linked": false });
+    let instances = [
+        ("web", "10.0.0.1", "up", "Active"),
+        ("web", "10.0.0.2", "degraded", "v1.2"),
+        ("web", "10.0.0.3", "down", "old"),
+        ("sealed", "10.0.0.4", "down", ""),
+        ("alias", "n1.node.rumormill", "up", ""),
+    ];
+    let instances = instances.map(|(name, address, health, label)| {
+        json!({ "node": "n1", "id": address, "name": name, "health": health, "reason": "",
+            "address": address, "port": 80, "tags": {}, "labels": [label] })
+    });
+    let catalog = json!({ "members": [member], "services": instances });
+    let catalog = serde_json::from_value(catalog).expect("a catalog");
+    let domains = ["rumormill", "consul.", "gossip.example"];
+    let zones = domains.map(|domain| Zone::new(domain.parse().expect("a domain"), "EU", &catalog));
+    for (name, kind, code, expected) in [
+        ("web.service.consul.", "A", NoError, "10.0.0.1, 10.0.0.2"),
+        ("web.service.eu.CONSUL.", "A", NoError, "10.0.0.1, 10.0.0.2"),
+        ("web.service.us.consul.", "A", NXDomain, ""),
+        ("web.service.gossip.example.", "A", NoError, "10.0.0.1"),
+        ("active.web.service.consul.", "A", NoError, "10.0.0.1"),
+        ("v1.2.web.service.eu.consul.", "A", NoError, "10.0.0.2"),
+        ("old.web.service.consul.", "A", NXDomain, ""),
+        ("old.web.service.rumormill.", "A", NoError, "10.0.0.3"),
+        ("typo.web.service.rumormill.", "A", NXDomain, ""),
+        ("sealed.service.consul.", "A", NXDomain, ""),
+        ("sealed.service.rumormill.", "A", NoError, "10.0.0.4"),
+        ("alias.service.consul.", "A", NoError, "10.0.0.1, n1.node.rumormill."),
+        ("_web._tcp.service.consul.", "SRV", NoError, "1 1 80 0a000002.addr.consul., 1 1 80 n1.node.consul."),
+        ("_web._active.service.eu.consul.", "SRV", NoError, "1 1 80 n1.node.consul."),
+        ("_web._active.consul.", "SRV", NoError, "1 1 80 n1.node.consul."),
+        ("n1.node.eu.consul.", "A", NoError, "10.0.0.1"),
+        ("eu.consul.", "A", NoError, ""),
+    ] {
+        let request = query(name, kind).to_vec().expect("it encodes");
+        let resolve = |is_ready| {
+            let bytes = respond(&request, Transport::Tcp, &Source { zones: &zones, ttl_s: 0, is_ready });
+            Message::from_vec(&bytes.expect("a response")).expect("it decodes")
+        };
+        let response = resolve(true);
+        let mut answers: Vec<_> = response.answers.iter().map(|record| record.data.to_string()).collect();
+        answers.sort();
+        assert_eq!(response.metadata.response_code, code, "{name}");
+        assert_eq!(answers.join(", "), expected, "{name}");
+        let unready_code = if name.contains(".node.") { NoError } else { ServFail };
+        assert_eq!(resolve(false).metadata.response_code, unready_code, "{name}");
     }
 }

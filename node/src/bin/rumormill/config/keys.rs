@@ -87,6 +87,7 @@ pub(crate) fn known() -> Vec<Key> {
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),
         node("services", Allowed::Services, Some(json!([]))),
         node("dns", Allowed::Text, None),
+        node("dns_domains", Allowed::List("domains, such as consul"), Some(json!(["rumormill"]))),
         node("dns_ttl_s", Allowed::Number { min: 0, max: 86_400 }, Some(0.into())),
         node("consul", Allowed::Text, None),
         node("consul_datacenter", Allowed::Text, Some(DEFAULT_DATACENTER.into())),

@@ -22,6 +22,7 @@ use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
+use rumormill_node::dns::Domain;
 use rumormill_node::trust::CertificateFiles;
 use rumormill_node::{HostName, NodeBuilder, Origin, join_address};
 use services::Declared;
@@ -50,6 +51,7 @@ pub(crate) struct Settings {
     pub(crate) tags: Tags,
     pub(crate) services: Vec<Declared>,
     pub(crate) dns: Option<String>,
+    pub(crate) dns_domains: Vec<Domain>,
     pub(crate) dns_ttl_s: u32,
     pub(crate) consul: Option<String>,
     pub(crate) consul_datacenter: Option<String>,
@@ -225,6 +227,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         services: declared(&given)?,
         tags,
         dns: text("dns"),
+        dns_domains: dns_domains(&list("dns_domains"), &given)?,
         dns_ttl_s: number("dns_ttl_s").and_then(|ttl| ttl.try_into().ok()).unwrap_or_default(),
         consul: text("consul"),
         consul_datacenter: text("consul_datacenter"),
@@ -298,6 +301,18 @@ fn origin(value: &Value) -> Option<&str> {
         _ => None,
     };
     value.origin().or_else(inner)
+}
+
+fn dns_domains(texts: &[String], given: &Given) -> Result<Vec<Domain>, Invalid> {
+    let Some((_, origin)) = given.get("dns_domains") else { return Ok(vec![Domain::default()]) };
+    if texts.is_empty() {
+        return Err(Invalid::new(
+            origin,
+            "'dns_domains' cannot be empty; omit 'dns' to turn DNS off".to_owned(),
+        ));
+    }
+    let domains: Result<Vec<Domain>, _> = texts.iter().map(|text| text.parse()).collect();
+    domains.map_err(|error| Invalid::new(origin, format!("'dns_domains': {error}")))
 }
 
 /// Validates a string. The error describes the allowed values.

@@ -8,8 +8,9 @@ use super::cluster::DemoCluster;
 use crate::args::Scenario;
 use crate::support::output;
 use anyhow::{Context, bail};
-use rumormill_api::{CounterBody, CounterView, EntryView, ServiceBody, ServiceList, SetBody, SetKind};
+use rumormill_api::{CounterBody, CounterView, EntryView, InstanceBody, InstanceList, SetBody, SetKind};
 use rumormill_core::Health;
+use rumormill_node::Service;
 use rumormill_node::client::{Client, ClientError, WatchItem};
 use serde::Serialize;
 use serde_json::json;
@@ -69,8 +70,8 @@ async fn sample(cluster: &DemoCluster) -> anyhow::Result<()> {
     for (name, port, first_node, count) in [("shop", 8080, 0, 3), ("search", 9200, 2, 2), ("db", 5432, 4, 1)]
     {
         for client in clients.iter().cycle().skip(first_node).take(count) {
-            let body = ServiceBody { name: name.to_owned(), port: Some(port), ..ServiceBody::default() };
-            let _: ServiceList = send(client, hyper::Method::POST, "services", &body).await?;
+            let body = InstanceBody::from(Service { port: Some(port), ..Service::new(name) });
+            let _: InstanceList = send(client, hyper::Method::POST, "services", &body).await?;
         }
     }
     println!("Added sample keys under shop/ and search/, and the services shop, search and db.");
@@ -228,8 +229,8 @@ fn step(cluster: &DemoCluster, what: &str) {
 
 async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
     let (name, reason) = (SERVICE.to_owned(), reason.to_owned());
-    let body = ServiceBody { name, health, reason, ..ServiceBody::default() };
-    send::<ServiceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
+    let body = InstanceBody::from(Service { health, reason, ..Service::new(&name) });
+    send::<InstanceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
 }
 
 /// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
@@ -247,8 +248,8 @@ async fn seen(
     while !waiting.is_empty() {
         let mut still = Vec::new();
         for at in waiting {
-            let list: ServiceList = clients[at].get("services").await?;
-            let service = list.services.into_iter().find(|service| service.node.as_str() == whose);
+            let list: InstanceList = clients[at].get("services").await?;
+            let service = list.instances.into_iter().find(|service| service.node.as_str() == whose);
             match service.filter(|service| service.health == health) {
                 Some(service) => {
                     let reason = if service.reason.is_empty() {

@@ -198,6 +198,10 @@ async fn start_with_dns(
     let dns = DnsServer::bind(listen).await;
     let dns =
         dns.with_context(|| format!("cannot serve DNS on {listen} (choose another address with --dns)"))?;
+    let mut dns = dns.domains(settings.dns_domains.clone());
+    if let Some(datacenter) = &settings.consul_datacenter {
+        dns = dns.datacenter(datacenter);
+    }
     if !dns.local_addr().ip().is_loopback() {
         warn!(
             target: "rumormill::run",

@@ -14,7 +14,7 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Rest, Serde, from_args};
 use minijinja::{AutoEscape, Environment, Error, State, UndefinedBehavior, Value};
 use rumormill_api::exact::EntryView;
-use rumormill_api::{Catalog, InstanceView, MemberView, ServiceView};
+use rumormill_api::{Catalog, InstanceView, MemberView};
 use rumormill_core::Address;
 use rumormill_core::store::Key;
 use rumormill_node::cluster::select;
@@ -225,10 +225,18 @@ fn cluster(data: &Shared, read: impl FnOnce(&Catalog) -> serde_json::Value) -> V
 
 /// Returns the instance fields that templates can read. Each is always present, so that none is undefined.
 fn instance(instance: &InstanceView) -> serde_json::Value {
-    let mut fields = json!(ServiceView::from(instance.clone()));
-    fields["id"] = json!(instance.id);
-    fields["labels"] = json!(instance.labels.as_deref().unwrap_or_default());
-    fields
+    json!({
+        "node": instance.node,
+        "id": instance.id,
+        "name": instance.name,
+        "health": instance.health,
+        "reason": instance.reason,
+        "address": instance.address,
+        "port": instance.port,
+        "tags": instance.tags,
+        "ttl_ms": instance.ttl_ms,
+        "labels": instance.labels.as_deref().unwrap_or_default(),
+    })
 }
 
 /// Returns the member fields that templates can read. These are limited to fields whose changes trigger a

@@ -1,0 +1,15 @@
+//! The catalog of members and service instances, and the selection of the instances that receive requests.
+
+mod compat;
+mod host;
+mod selection;
+mod updates;
+
+pub use compat::instances;
+pub use host::{address_warning, host};
+pub use selection::select;
+pub use updates::Updates;
+
+#[cfg(feature = "dns")]
+pub(crate) use host::is_label;
+pub(crate) use selection::{is_eligible, labels, retain_healthiest, usable_instance};
