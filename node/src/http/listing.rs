@@ -1,11 +1,12 @@
-//! Encodes a scan as the JSON of a `KeyList`, one page at a time.
+//! Responses with long lists, which are encoded one page at a time.
 
-use crate::read::{Interrupted, Scan};
+use crate::read::{Interrupted, Scan, json};
 use crate::runtime::convert::ExtendedEntry;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use std::convert::Infallible;
 
 /// Responds with the entries of `scan`. A result of several pages is streamed, and is aborted if a read fails.
 pub(super) async fn respond(scan: Scan) -> Result<Response, Interrupted> {
@@ -18,6 +19,19 @@ pub(super) async fn respond(scan: Scan) -> Result<Response, Interrupted> {
         Body::from_stream(stream::iter([Ok(first)]).chain(rest))
     };
     Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
+}
+
+/// Responds with the chunks of a JSON document. A document of several chunks is streamed.
+pub(super) fn respond_in_chunks(mut chunks: impl Iterator<Item = Vec<u8>> + Send + 'static) -> Response {
+    let first = chunks.next().unwrap_or_default();
+    let body = match chunks.next() {
+        None => Body::from(first),
+        Some(second) => {
+            let all = [first, second].into_iter().chain(chunks);
+            Body::from_stream(json::yielding(all).map(Ok::<_, Infallible>))
+        }
+    };
+    ([(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
 struct Encoder {

@@ -42,6 +42,7 @@ mod server;
 mod admission;
 mod backpressure;
 pub(crate) mod quota;
+mod service_query;
 mod services;
 mod trace;
 mod upgrade;

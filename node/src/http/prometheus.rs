@@ -2,14 +2,16 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
+use super::listing;
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, QueryString};
 use super::routes::Routes;
 use crate::cluster::usable_instance;
 use crate::handle::NodeHandle;
+use crate::read::json;
 use crate::runtime::gate::Need;
-use axum::Json;
 use axum::extract::State;
+use axum::response::Response;
 use rumormill_api::{Catalog, InstanceView, Role};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
@@ -49,11 +51,14 @@ struct TargetGroup {
 async fn prometheus_targets(
     State(node): State<NodeHandle>,
     QueryString(TargetsQuery { service }): QueryString<TargetsQuery>,
-) -> Result<Json<Vec<TargetGroup>>, Failure> {
+) -> Result<Response, Failure> {
     let catalog = node.catalog().await?;
-    let is_selected =
-        |it: &&InstanceView| service.as_ref().is_none_or(|name| it.name.eq_ignore_ascii_case(name));
-    Ok(Json(catalog.instances.iter().filter(is_selected).filter_map(|it| group(it, &catalog)).collect()))
+    let groups = (0..catalog.instances.len()).filter_map(move |position| {
+        let instance = &catalog.instances[position];
+        let is_selected = service.as_ref().is_none_or(|name| instance.name.eq_ignore_ascii_case(name));
+        if is_selected { group(instance, &catalog) } else { None }
+    });
+    Ok(listing::respond_in_chunks(json::array("", groups, String::new())))
 }
 
 fn group(instance: &InstanceView, catalog: &Catalog) -> Option<TargetGroup> {

@@ -9,6 +9,7 @@ mod scan;
 mod feed;
 mod page;
 mod redact;
+pub(crate) mod json;
 
 pub(crate) use feed::Feed;
 #[cfg(feature = "consul")]

@@ -2,7 +2,7 @@
 
 use crate::commands::{self, Process, data_directory, fails, free_ports, output, succeeds, text};
 use crate::support::{Client, LIMIT, check_problem, cluster, node, request, until};
-use rumormill_api::{ClusterView, OBSERVE_SUBPROTOCOL, PeerQuery, ServiceList};
+use rumormill_api::{ClusterView, InstanceList, OBSERVE_SUBPROTOCOL, PeerQuery, ServiceList};
 use rumormill_node::cluster::select;
 use rumormill_node::{Catalog, Health, Instance, InstanceError, NodeHandle, Service, TtlCheck, Weights};
 use serde_json::{Value, json};
@@ -19,6 +19,56 @@ async fn post(node: &NodeHandle, body: Value) -> crate::support::Response {
 
 async fn selected_ports(node: &NodeHandle) -> Vec<u16> {
     select("shop", &node.catalog().await.expect("running")).iter().filter_map(|it| it.port).collect()
+}
+
+#[tokio::test]
+async fn lookup_selects_by_name_label_tag_and_health() {
+    let nodes = cluster(1, |builder| builder).await;
+    let node = &nodes[0];
+    for body in [
+        json!({ "name": "db", "id": "a", "health": "down" }),
+        json!({ "name": "shop", "id": "b", "labels": ["blue"], "tags": { "version": "1" } }),
+        json!({ "name": "shop", "id": "c", "labels": ["green"], "tags": { "version": "2" }, "health": "degraded" }),
+        json!({ "name": "shop", "id": "d", "labels": ["blue", "green"] }),
+    ] {
+        assert_eq!(post(node, body).await.status, 200);
+    }
+    node.set_maintenance("d", Some("upgrade")).await.expect("start maintenance");
+    let lookup =
+        async |query: &str| request(node, "GET", &format!("/api/v1/services?{query}"), &[], "").await;
+    for (query, expected) in [
+        ("", "abcd"),
+        ("name=SHOP", "bcd"),
+        ("name=", ""),
+        ("label=blue", "bd"),
+        ("label=blue&label=green", "d"),
+        ("tag=version", "bc"),
+        ("tag=version=2", "c"),
+        ("select=healthiest", "ab"),
+        ("name=shop&label=green&select=healthiest", "c"),
+        ("label=blue&label=green&select=healthiest", ""),
+        ("misspelt=shop", "abcd"),
+    ] {
+        let list: InstanceList = serde_json::from_value(lookup(query).await.json()).expect("a list");
+        let ids: String = list.instances.into_iter().map(|instance| instance.id).collect();
+        assert_eq!(ids, expected, "{query}");
+        assert_eq!(list.warnings.len(), usize::from(query.contains("misspelt")), "{query}");
+    }
+    for query in ["select=best", "name=a&name=b", &"tag=a&".repeat(65)] {
+        assert_eq!(lookup(query).await.status, 400, "{query}");
+    }
+}
+
+#[tokio::test]
+async fn minimal_heartbeat_response_has_warnings_but_no_instances() {
+    let nodes = cluster(1, |builder| builder).await;
+    let body = json!({ "name": "shop", "address": "shop.example", "ttl_ms": 60_000 }).to_string();
+    let headers = [("prefer", "wait=1, return=minimal")];
+    let response = request(&nodes[0], "POST", "/api/v1/services", &headers, &body).await;
+    let list: InstanceList = serde_json::from_value(response.json()).expect("a list");
+    assert_eq!(list.instances, []);
+    assert_eq!(list.warnings.len(), 1);
+    assert_eq!(nodes[0].catalog().await.expect("running").instances.len(), 1);
 }
 
 #[tokio::test]
