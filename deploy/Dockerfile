@@ -4,6 +4,8 @@
 #   docker run --rm -v rumormill:/etc/rumormill rumormill keygen           # once per cluster
 #   docker run --rm -v rumormill:/etc/rumormill -p 7700:7700 rumormill run --advertise http://THIS-HOST:7700
 #
+# To keep data on disk, give each node its own volume: -v data:/var/lib/rumormill -e RUMORMILL_DATA_DIR=/var/lib/rumormill
+#
 # Commands in the container use the node's key: docker exec CONTAINER rumormill members
 #
 # The health check does not see the flags of `run`. If you change the cluster name, the key file or `insecure`, use the
@@ -20,8 +22,10 @@ RUN cargo xtask notices > LICENSE-THIRD-PARTY.txt
 FROM debian:bookworm-slim
 COPY --from=build /src/target/release/rumormill /usr/local/bin/rumormill
 COPY --from=build /src/LICENSE-* /usr/share/doc/rumormill/
-# A new volume inherits the owner and permissions of this directory.
-RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill
+# HTTPS health checks need CA certificates, which the slim image lacks.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+# A new volume inherits the owner and permissions of the directory at which it is mounted.
+RUN install -d -o 65532 -g 65532 -m 700 /etc/rumormill /var/lib/rumormill
 USER 65532:65532
 ENV RUMORMILL_LISTEN=0.0.0.0:7700 RUMORMILL_KEY_FILE=/etc/rumormill/key
 EXPOSE 7700

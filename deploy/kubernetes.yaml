@@ -7,7 +7,8 @@
 #   kubectl exec rumormill-0 -- rumormill members
 #
 # Clients connect to rumormill-api:7700, which forwards only to ready pods. They need the cluster key or a token, and the
-# network policy admits only pods with the label rumormill-client=true.
+# network policy admits only pods with the label rumormill-client=true. If such a pod is in another namespace, that
+# namespace needs the label too. This also applies to Prometheus.
 
 apiVersion: v1
 kind: Service
@@ -132,6 +133,10 @@ spec:
         - podSelector:
             matchLabels: { app: rumormill }
         - podSelector:
+            matchLabels: { rumormill-client: "true" }
+        - namespaceSelector:
+            matchLabels: { rumormill-client: "true" }
+          podSelector:
             matchLabels: { rumormill-client: "true" }
       ports:
         - { port: gossip }

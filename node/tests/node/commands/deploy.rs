@@ -198,6 +198,21 @@ fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
     );
 }
 
+#[test]
+fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
+    let key_file = concat!(env!("CARGO_TARGET_TMPDIR"), "/invalid-unit-key");
+    std::fs::write(key_file, "not a key").expect("the file is writable");
+    let failed = output(&["run", "--listen", "127.0.0.1:0", "--key-file", key_file]);
+    let error_status = failed.status.code().expect("an exit code").to_string();
+
+    let script = after("ExecStopPost=-/bin/sh -c ", UNIT).trim_matches('\'');
+    let script = script.replace("$$", "$").replace("sleep", "echo");
+    for (status, delay) in [(error_status.as_str(), "5"), ("0", ""), ("101", ""), ("KILL", "")] {
+        let stopped = Command::new("/bin/sh").args(["-c", &script]).env("EXIT_STATUS", status).output();
+        assert_eq!(text(&stopped.expect("run the shell").stdout).trim(), delay, "{status}");
+    }
+}
+
 /// A systemd older than 247 does not set `CREDENTIALS_DIRECTORY`, and replaces it with an empty string.
 #[test]
 fn systemd_unit_does_not_start_without_its_key() {
