@@ -1,6 +1,7 @@
 //! A node's data directory. One process uses it at a time, and only the user that owns its files can access
 //! them.
 
+use crate::durable::{create_directory, sync_directory};
 use crate::{Medium, OpenError};
 use redb::backends::FileBackend;
 use rumormill_core::rng::Rng;
@@ -36,12 +37,6 @@ impl Folder {
         is_ours(lock.try_lock())?;
         Ok(Self { path: path.to_owned(), opened: Cell::new(None), _lock: lock })
     }
-
-    /// Calls `fsync` on the directory. Without this, the creation or renaming of a file can be lost in a
-    /// power failure.
-    fn flush(&self) -> io::Result<()> {
-        if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
-    }
 }
 
 impl Medium for Folder {
@@ -51,7 +46,7 @@ impl Medium for Folder {
         // A cleanup job may have removed the directory while the node was running.
         create_directory(&self.path)?;
         let file = open(&self.path.join(FILE))?;
-        self.flush()?;
+        sync_directory(&self.path)?;
         self.opened.set(identity(&file.metadata()?));
         Ok(FileBackend::new(file))
     }
@@ -71,7 +66,7 @@ impl Medium for Folder {
         let mut names = (1..).map(|number| self.path.join(format!("{FILE}.damaged-{number}")));
         let free = names.find(|name| !name.exists()).expect("an unused name exists");
         fs::rename(self.path.join(FILE), &free)?;
-        self.flush()?;
+        sync_directory(&self.path)?;
         Ok(free.display().to_string())
     }
 
@@ -128,17 +123,6 @@ fn identity(file: &fs::Metadata) -> Option<(u64, u64)> {
 #[cfg(not(unix))]
 fn identity(_: &fs::Metadata) -> Option<(u64, u64)> {
     None
-}
-
-#[cfg(unix)]
-fn create_directory(path: &Path) -> io::Result<()> {
-    use std::os::unix::fs::DirBuilderExt;
-    fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
-}
-
-#[cfg(not(unix))]
-fn create_directory(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path)
 }
 
 /// Opens or creates a file, and makes it accessible only to the user that owns it.

@@ -14,10 +14,13 @@
 
 mod directory;
 mod disk;
+mod durable;
 mod file;
 mod folder;
 
 pub use disk::{CommitError, Disk, OpenError, Opened, SetAside};
+#[doc(hidden)]
+pub use durable::sync_directory;
 pub use folder::Folder;
 pub use redb::{BackendError, StorageBackend};
 

@@ -61,11 +61,6 @@ pub(super) fn remove(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits until renames and removals in `directory` are on disk.
-pub(super) fn sync_directory(directory: &Path) -> io::Result<()> {
-    if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
-}
-
 /// A history file that is open for appending.
 #[derive(Debug)]
 pub(super) struct HistoryFile {

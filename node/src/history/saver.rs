@@ -146,7 +146,7 @@ impl Rewrite {
         let parts = std::iter::from_fn(|| saver.history.lock().table.next_snapshot_part());
         let created = HistoryFile::create(&saver.directory, self.checkpoint, parts);
         saver.history.lock().table.end_snapshot();
-        let outcome = self.install(created).and_then(|()| file::sync_directory(&saver.directory));
+        let outcome = self.install(created).and_then(|()| rumormill_disk::sync_directory(&saver.directory));
         saver.history.lock().journal.is_rewriting = false;
         let failure = outcome.err().map(|error| error.to_string());
         saver.rewritten.send_replace(Rewritten { removals: self.removals, failure });

@@ -50,7 +50,8 @@ impl Draft {
     /// Renames the temporary file to `target`, which must be in the same directory.
     ///
     /// # Errors
-    /// Fails if the rename fails. The old file is then unchanged.
+    /// Fails if the rename fails. The old file is then unchanged. Also fails if the directory cannot be
+    /// written to disk. The new file is then in place, but a power failure may restore the old one.
     pub fn replace(self, target: &Path) -> io::Result<()> {
         fs::rename(&self.path, target).map_err(|error| match error.kind() {
             io::ErrorKind::ResourceBusy => io::Error::new(
@@ -59,9 +60,12 @@ impl Draft {
             ),
             _ => error,
         })?;
-        // Some systems cannot sync a directory. On those, a power failure may restore the old file.
-        let _ = File::open(target.with_file_name(".")).and_then(|folder| folder.sync_all());
-        Ok(())
+        rumormill_disk::sync_directory(&target.with_file_name(".")).map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("failed to sync the directory after replacing the file: {error}"),
+            )
+        })
     }
 }
 
