@@ -175,7 +175,8 @@ fn property(name: &str, default: &Value) -> Value {
         _ => json!({}),
     };
     let mut property = kind;
-    property["default"] = default.clone();
+    // Generated clients send the `default` of every omitted field, which would reset that setting.
+    property["description"] = format!("A node's default is `{default}`.").into();
     property
 }
 
@@ -197,7 +198,8 @@ mod tests {
         assert!(words::<Mode>().contains(&Mode::default().to_string()));
         let described = described();
         assert_eq!(described["properties"]["fanout"]["type"], "integer");
-        assert_eq!(described["properties"]["strategy"]["default"], "hybrid");
+        assert_eq!(described["properties"]["strategy"]["description"], "A node's default is `\"hybrid\"`.");
+        assert!(!described.to_string().contains(r#""default":"#), "{described}");
         assert!(described["properties"]["limiter"].is_object(), "{described}");
     }
 }

@@ -3,7 +3,7 @@
 //! The router, the OpenAPI document, access control, the removal of trailing slashes and the list of routes in a 404
 //! response are all derived from these declarations.
 
-use super::policy::{Policy, ScopeRule};
+use super::policy::{Clients, Policy, ScopeRule};
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;
 use axum::Router;
@@ -102,7 +102,10 @@ impl RouteTable {
         let role = if is_read { Role::Read } else { Role::Admin };
         let mut policy = Policy::new(role, ScopeRule::Refused, Need::Ready);
         let mut same_resource = self.0.iter().filter(|route| api_resource(&route.pattern) == Some(resource));
-        if let Some(similar) = same_resource.find(|route| route.method.is_safe() == is_read) {
+        // A resource for key holders refuses tokens with any method.
+        let is_similar =
+            |route: &&Route| route.method.is_safe() == is_read || route.policy.clients == Clients::KeyHolders;
+        if let Some(similar) = same_resource.find(is_similar) {
             policy.clients = similar.policy.clients;
         }
         policy

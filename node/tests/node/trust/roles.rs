@@ -79,6 +79,8 @@ async fn each_route_requires_its_documented_role() {
             let refused =
                 request_with(&node, &token(&key, Role::Admin), &method, &path, r#"{"role":"read"}"#).await;
             check_problem(&refused, 403, "no-key", "--key-file");
+            let wrong_method = request_with(&node, &token(&key, Role::Read), "GET", &path, "").await;
+            check_problem(&wrong_method, 403, "no-key", "--key-file");
             continue;
         }
         let needed = needed(&method, &path);
