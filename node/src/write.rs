@@ -104,9 +104,10 @@ pub enum ChangeError {
         current: Option<Box<EntryView>>,
     },
     /// The write would grow a store that has reached `store_bytes_max`.
+    // This message and the next omit the sizes, because clients with a scoped token receive them.
     #[error(
-        "the store is full: its {bytes} bytes of keys and values have reached `store_bytes_max`; delete keys, give them \
-         TTLs, or raise the limit on all nodes"
+        "the store is full: its keys and values have reached `store_bytes_max`; delete keys, give them TTLs, or raise \
+         the limit on all nodes"
     )]
     Full {
         /// The total size of the stored keys and values, in bytes.
@@ -114,8 +115,8 @@ pub enum ChangeError {
     },
     /// The write would grow a store whose estimated memory use has reached `store_memory_max`.
     #[error(
-        "the store is full: it uses about {memory} bytes of memory, and `store_memory_max` is {limit}; delete keys, or \
-         give all nodes more memory and raise the limit"
+        "the store is full: its memory use has reached `store_memory_max`; delete keys, or give all nodes more memory \
+         and raise the limit"
     )]
     #[non_exhaustive]
     MemoryFull {

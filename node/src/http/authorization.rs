@@ -105,6 +105,11 @@ impl Permissions {
         self.check(Clients::Role(Role::Write), Reach::Unlimited).is_ok()
     }
 
+    /// Returns `true` if the client may learn the size of the store, which the metrics contain.
+    pub(super) fn can_see_store_size(&self) -> bool {
+        self.check(Clients::Role(Role::Metrics), Reach::Unlimited).is_ok()
+    }
+
     /// Returns a reader with the client's scope and credential.
     pub(crate) fn reader(&self, node: &NodeHandle) -> Reader {
         Reader::new(node.clone(), self.scope.clone(), self.credential.clone())

@@ -7,6 +7,7 @@ use super::origin::{self, Access, Refusal};
 use super::policy::Clients;
 use super::problem::Failure;
 use crate::handle::NodeHandle;
+use crate::read::hide_progress;
 use crate::runtime::gate::Need;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
@@ -62,6 +63,11 @@ impl Guard<'_> {
             if may_be_revoked {
                 caller = self.authenticate(request).await?;
             }
+        }
+        if let Some(Obstacle::Unavailable(ChangeError::NotReady(error))) = &mut obstacle
+            && !caller.permissions.can_see_store_size()
+        {
+            hide_progress(&mut error.sync);
         }
         Ok(Decision { caller, obstacle })
     }

@@ -2,21 +2,30 @@
 
 #![allow(unused_qualifications, reason = "the macro that reads the annotations repeats the types' paths")]
 
+use super::authorization::Permissions;
 use super::problem::{Failure, not_ready, problem};
 use crate::handle::NodeHandle;
+use crate::read::hide_progress;
 use crate::runtime::store_driver::sync_view;
-use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
+use axum::{Extension, Json};
 use rumormill_api::SyncView;
 use rumormill_core::engine::SyncState;
 
 /// Responds with 200 if the node should receive traffic. With `?complete`, the node must also be synced.
-pub(super) async fn readyz(State(node): State<NodeHandle>, uri: Uri) -> Result<&'static str, Failure> {
+pub(super) async fn readyz(
+    State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
+    uri: Uri,
+) -> Result<&'static str, Failure> {
     // Load balancers may append other parameters. A value does not disable the check, so a typo is harmless.
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let wants_complete = parameters.any(|parameter| parameter.split('=').next() == Some("complete"));
-    let (ready, sync) = node.call(|driver| (driver.check_ready(), sync_view(driver))).await?;
+    let (ready, mut sync) = node.call(|driver| (driver.check_ready(), sync_view(driver))).await?;
+    if !permissions.can_see_store_size() {
+        hide_progress(&mut sync);
+    }
     let is_lacking = sync.state != SyncState::Synced;
     let detail = match ready {
         Err(_) if !sync.ready && sync.state == SyncState::Syncing => format!("the node is {sync}"),

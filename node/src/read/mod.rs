@@ -16,6 +16,7 @@ pub(crate) use feed::Feed;
 pub(crate) use page::PageItem;
 pub(crate) use page::Selection;
 pub(crate) use reader::{Interrupted, Reader};
+pub(crate) use redact::hide_progress;
 pub(crate) use scan::Scan;
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Removes the keys outside a scope from the status, the statistics and the trace.
 
 use crate::trust::Scope;
-use rumormill_api::{ExtendedStatus, FactList, MinuteList, StatusView, exact};
+use rumormill_api::{ExtendedStatus, FactList, MinuteList, StatusView, SyncView, exact};
 use rumormill_core::store::Fact;
 use rumormill_core::{Event, TraceEvent, TraceRecord};
 
@@ -19,6 +19,12 @@ pub(crate) trait Redact: Sized {
     }
 }
 
+/// Removes the numbers of entries, which reveal the size of the store.
+pub(crate) fn hide_progress(sync: &mut SyncView) {
+    sync.keys = None;
+    sync.of = None;
+}
+
 impl Redact for StatusView {
     fn redact(&mut self, _: &Scope) {
         // Counting the keys in the scope would take time proportional to their number.
@@ -32,6 +38,9 @@ impl Redact for ExtendedStatus {
     fn redact(&mut self, scope: &Scope) {
         self.base.redact(scope);
         self.extension.capacity = None;
+        if let Some(sync) = &mut self.extension.sync {
+            hide_progress(sync);
+        }
         self.extension.scope = Some(scope.prefixes().to_vec());
     }
 }

@@ -6,7 +6,7 @@ use crate::support::{self, Response, check_problem, metric, request};
 use rumormill_api::Role;
 use rumormill_core::{LimiterConfig, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
-use rumormill_node::trust::{Keys, file};
+use rumormill_node::trust::{Claims, Keys, file};
 use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
 use rustix::process::Signal;
 use serde_json::json;
@@ -121,6 +121,30 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
     node.synced().await.expect("the node runs");
     assert_eq!(request(&node, "GET", "/readyz?complete", &[], "").await.status, 200);
     assert_eq!(node.delete("z-counter").await, Ok(true));
+}
+
+#[tokio::test]
+async fn sync_progress_is_hidden_from_scoped_and_anonymous_clients() {
+    let Stalled { source: _source, node, .. } = Stalled::start(|builder| builder.keys(keys())).await;
+    let claims = Claims::new(Role::Read).scoped(["k0"]).expect("a valid scope");
+    let scoped = keys().token_with(DEFAULT_CLUSTER, &claims, Duration::from_secs(3_600));
+    let unscoped = token(Role::Read);
+    let mut redacted = vec![request(&node, "GET", "/readyz", &[], "").await];
+    for path in ["/readyz", "/api/v1/status", "/api/v1/keys/k00"] {
+        let (complete, limited) = tokio::join!(
+            request_with(&node, &unscoped, "GET", path),
+            request_with(&node, &scoped, "GET", path)
+        );
+        assert_eq!(complete.json()["sync"]["of"], KEYS + 3, "{path}");
+        redacted.push(limited);
+    }
+    for response in redacted {
+        let sync = &response.json()["sync"];
+        assert_eq!(sync["state"], "syncing");
+        assert_eq!(sync.get("keys"), None);
+        assert_eq!(sync.get("of"), None);
+        assert!(!response.body.contains(" entries"), "{}", response.body);
+    }
 }
 
 #[tokio::test]

@@ -473,3 +473,19 @@ async fn rejection_gives_a_reason_that_another_origin_can_read() {
         until(&format!("the reason {reason:?}"), is_rejected).await;
     }
 }
+
+#[tokio::test]
+async fn full_store_does_not_reveal_its_size() {
+    let keys = Keys::from(Key::random());
+    let bearer = format!("Bearer {}", scoped_token(&keys, Role::Write, &PREFIXES));
+    let builder = || crate::support::node("a").keys(keys.clone());
+    for limited in [builder().store_bytes_max(50_000), builder().store_memory_max(50_000)] {
+        let node = limited.start().await.expect("the node starts");
+        node.set("other", "x".repeat(60_000)).await.expect("set");
+        let headers = [("authorization", bearer.as_str())];
+        let response = request(&node, "PUT", "/api/v1/keys/app/a", &headers, r#"{"value": 1}"#).await;
+        check_problem(&response, 507, "full", "the store is full");
+        let detail = response.json()["detail"].to_string();
+        assert!(!detail.contains(char::is_numeric), "{detail}");
+    }
+}
