@@ -6,7 +6,7 @@ use crate::net::address::is_loopback;
 use crate::net::resolver;
 use crate::trust::{self, KEY, Keys, NoKey, Proofs, ROLE};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::header::{HeaderName, HeaderValue};
@@ -190,6 +190,20 @@ impl Client {
     /// See [`ClientError`].
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
         self.send(Method::GET, path, None::<&()>).await
+    }
+
+    /// Sends `GET /api/v1/{path}` and returns the body, or `None` as soon as it exceeds `bytes_max`.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    #[doc(hidden)]
+    pub async fn get_up_to(&self, path: &str, bytes_max: usize) -> Result<Option<Bytes>, ClientError> {
+        let (response, connection) = self.answer(Method::GET, &format!("/api/v1/{path}"), &[], None).await?;
+        let body = self.body_up_to(response, bytes_max).await?;
+        if body.is_some() {
+            self.release(connection);
+        }
+        Ok(body)
     }
 
     /// Sends a request to `/api/v1/{path}` with an optional JSON body, and decodes the JSON response.
@@ -380,12 +394,21 @@ impl Client {
     }
 
     async fn whole(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
+        let body = self.body_up_to(response, ANSWER_BYTES_MAX).await?;
+        body.ok_or_else(|| self.unexpected(format!("the response exceeds {ANSWER_BYTES_MAX} bytes")))
+    }
+
+    async fn body_up_to(
+        &self,
+        response: Response<Incoming>,
+        bytes_max: usize,
+    ) -> Result<Option<Bytes>, ClientError> {
         self.in_time(async {
-            let whole = body
-                .await
-                .map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
-            Ok(whole.to_bytes())
+            match Limited::new(response.into_body(), bytes_max).collect().await {
+                Ok(body) => Ok(Some(body.to_bytes())),
+                Err(error) if error.is::<LengthLimitError>() => Ok(None),
+                Err(error) => Err(self.unexpected(format!("failed to read the response ({error})"))),
+            }
         })
         .await
     }

@@ -13,6 +13,8 @@ mod configuration;
 mod deploy;
 /// Persistence, including recovery after all nodes are killed.
 mod disk;
+/// Backups of large values.
+mod backup;
 /// Signals, colours, resource limits and the order of tables.
 mod conventions;
 /// Starting, querying, killing and restarting nodes.

@@ -4,12 +4,12 @@ use crate::args::Target;
 use crate::support::exit::Exit;
 use crate::support::key_file;
 use crate::support::output::print;
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use rumormill_api::ExtendedStatus;
 use rumormill_api::exact::Json;
 use rumormill_api::http::KeyPage;
 use rumormill_node::SyncState;
-use rumormill_node::client::{Client, ClientError, query_value};
+use rumormill_node::client::{ANSWER_BYTES_MAX, Client, ClientError, query_value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::{Duration, Instant};
@@ -19,8 +19,11 @@ use tracing::warn;
 /// Maximum number of characters of a value that a table shows.
 const PREVIEW_CHARS_MAX: usize = 60;
 
-/// Number of keys per listing request: about half a megabyte of small entries.
-const PAGE: u32 = 5_000;
+/// Maximum number of keys per listing request: about half a megabyte of small entries.
+const PAGE_KEYS_MAX: u32 = 5_000;
+
+/// Maximum size of a result page that has several keys. Commands often share the memory limit of the node's container.
+const PAGE_BYTES_MAX: usize = 2 * 1_024 * 1_024;
 
 /// Number of concurrent requests of a command that writes many keys.
 pub(crate) const CONCURRENCY: usize = 32;
@@ -106,15 +109,29 @@ pub(crate) async fn wait_for_sync(
 }
 
 /// Passes all entries with the prefix to `take`, one result page at a time.
+///
+/// The API limits a page by its number of keys, so that number adapts to the size of the values. No response is in
+/// progress while `take` runs, so it may block for any time.
 pub(crate) async fn list<E: DeserializeOwned>(
     client: &Client,
     prefix: &str,
     mut take: impl FnMut(Vec<E>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut from = String::new();
+    let mut limit = PAGE_KEYS_MAX;
     loop {
-        let path = format!("keys?prefix={}&limit={PAGE}{from}", query_value(prefix));
-        let KeyPage { keys, next, .. } = client.get(&path).await.map_err(explain)?;
+        let path = format!("keys?prefix={}&limit={limit}{from}", query_value(prefix));
+        let bytes_max = if limit == 1 { ANSWER_BYTES_MAX } else { PAGE_BYTES_MAX };
+        let Some(body) = client.get_up_to(&path, bytes_max).await.map_err(explain)? else {
+            ensure!(limit > 1, "failed to list the keys: an entry exceeds {bytes_max} bytes");
+            limit = limit.div_ceil(16);
+            continue;
+        };
+        if body.len() < PAGE_BYTES_MAX / 4 {
+            limit = PAGE_KEYS_MAX.min(2 * limit);
+        }
+        let KeyPage { keys, next, .. } =
+            serde_json::from_slice(&body).context("the node sent an invalid listing")?;
         take(keys)?;
         let Some(next) = next else { return Ok(()) };
         from = format!("&after={}", query_value(&next));
