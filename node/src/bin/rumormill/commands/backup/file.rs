@@ -1,0 +1,151 @@
+//! The format of a backup file.
+
+use rumormill_api::exact::Json;
+use rumormill_core::Kind;
+use rumormill_core::store::{self, Key};
+use rumormill_node::trust::{REVOKED_PREFIX, TokenId};
+use rumormill_node::write::OWN_PREFIX;
+use serde::{Deserialize, Serialize};
+
+/// Maximum number of errors reported for an invalid file.
+const ERRORS_MAX: usize = 10;
+
+/// One entry of a backup.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Line {
+    pub(super) key: String,
+    pub(super) kind: Kind,
+    pub(super) value: Json,
+    /// Expiry time, in microseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) expires_us: Option<u64>,
+    /// Whether `value` lists the raw bytes of a register.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) binary: bool,
+}
+
+impl Line {
+    /// Returns the token that this line revokes, if it is a revocation.
+    pub(super) fn revoked_token(&self) -> Option<TokenId> {
+        self.key.strip_prefix(REVOKED_PREFIX)?.parse().ok()
+    }
+}
+
+/// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
+pub(super) fn parsed(text: &str) -> Result<Vec<Line>, String> {
+    let (mut lines, mut errors) = (Vec::new(), Vec::new());
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
+    let (mut number, mut counted) = (1, 0);
+    loop {
+        let begun = text.len() - text[values.byte_offset()..].trim_start().len();
+        number += text[counted..begun].matches('\n').count();
+        counted = begun;
+        let keys = match values.next() {
+            None => break,
+            Some(Ok(value)) => elements(&value).unwrap_or_else(|| vec![value]),
+            Some(Err(error)) => {
+                errors.push(format!("the entry at line {number} is not valid JSON ({error})"));
+                break;
+            }
+        };
+        for key in keys {
+            match serde_json::from_str::<Line>(key.0.get())
+                // serde reports the position within the entry, not within the file.
+                .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
+                .and_then(checked)
+            {
+                Ok(line) => lines.push(line),
+                Err(why) => errors.push(format!("line {number} is not a valid backup entry: {why}")),
+            }
+        }
+    }
+    let more = errors.len().saturating_sub(ERRORS_MAX);
+    errors.truncate(ERRORS_MAX);
+    match errors.is_empty() {
+        true => Ok(lines),
+        false if more == 0 => Err(errors.join("; ")),
+        false => Err(format!("{}; and {more} more", errors.join("; "))),
+    }
+}
+
+/// Returns the elements of a JSON array, or `None` for any other value.
+pub(super) fn elements(value: &Json) -> Option<Vec<Json>> {
+    serde_json::from_str(value.0.get()).ok()
+}
+
+pub(super) fn sum(value: &Json) -> Option<i64> {
+    serde_json::from_str(value.0.get()).ok()
+}
+
+/// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
+fn checked(mut line: Line) -> Result<Line, String> {
+    Key::new(&line.key).map_err(|error| error.to_string())?;
+    if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
+        return Err(format!("'{}' is a reserved key", line.key));
+    }
+    let value = match serde_json::from_str::<Vec<u8>>(line.value.0.get()) {
+        _ if !line.binary => store::Value::raw(&line.value.0),
+        Ok(bytes) if line.kind == Kind::Register => store::Value::bytes(&bytes),
+        _ => return Err(format!("'{}' is binary, so it must be a register with a list of bytes", line.key)),
+    };
+    let value = value.map_err(|error| format!("'{}': {error}", line.key))?;
+    line.value = Json(value.to_raw());
+    let expected = match (line.kind, &line.value) {
+        (Kind::Counter, value) if sum(value).is_none() => "a whole number",
+        (Kind::Set, value) if elements(value).is_none() => "a list",
+        (Kind::MultiValue, value) if elements(value).is_none_or(|values| values.is_empty()) => {
+            "a list of at least one value"
+        }
+        _ => return Ok(line),
+    };
+    Err(format!("'{}' is a {}, so its value must be {expected}", line.key, line.kind))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backup_is_parsed_in_any_json_layout() {
+        let value: Json = serde_json::from_str("1").expect("JSON");
+        let line = |key: &str| Line {
+            key: key.into(),
+            kind: Kind::Register,
+            value: value.clone(),
+            expires_us: None,
+            binary: false,
+        };
+        let expected = vec![line("a"), line("b")];
+        for text in [
+            "{\"key\":\"a\",\"kind\":\"register\",\"value\":1}\n\n{\"key\":\"b\",\"kind\":\"register\",\"value\":1}\n\n",
+            "{\n  \"key\": \"a\",\n  \"kind\": \"register\",\n  \"value\": 1\n}\n{\"key\":\"b\",\"kind\":\"register\",\"value\":1}",
+            "[{\"key\":\"a\",\"kind\":\"register\",\"value\":1}, {\"key\":\"b\",\"kind\":\"register\",\"value\":1}]",
+        ] {
+            assert_eq!(parsed(text), Ok(expected.clone()), "{text}");
+        }
+        assert_eq!(parsed("\n"), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn invalid_entry_is_reported_with_its_line() {
+        for (text, expected) in [
+            (
+                "\n{\"key\":\"a\",\"kind\":\"counter\",\"value\":1.5}",
+                "line 2 is not a valid backup entry: 'a' is a counter, so",
+            ),
+            ("{\"key\":\"a\",\"kind\":\"set\",\"value\":1}", "must be a list"),
+            (r#"{"key":"a","kind":"register","value":[256],"binary":true}"#, "a list of bytes"),
+            (r#"{"key":"a","kind":"set","value":[1],"binary":true}"#, "must be a register"),
+            ("{\"key\":\"a\",\"kind\":\"multi-value\",\"value\":[]}", "at least one value"),
+            ("{\"key\":\"a\",\"kind\":\"register\"}", "missing field `value`"),
+            ("{\"key\":\"\",\"kind\":\"register\",\"value\":1}", "line 1"),
+            ("{\"key\":\"rumormill:x\",\"kind\":\"register\",\"value\":1}", "a reserved key"),
+            ("{}\n{}\n{}", "line 1 is not a valid backup entry: missing field `key`; line 2"),
+            ("{\"key\":\"a\",\n\"kind\"", "the entry at line 1 is not valid JSON"),
+        ] {
+            let error = parsed(text).expect_err(text);
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+}
