@@ -15,6 +15,8 @@ mod deploy;
 mod disk;
 /// Backups of large values.
 mod backup;
+/// Restoring the output of `consul kv export`.
+mod consul_export;
 /// Signals, colours, resource limits and the order of tables.
 mod conventions;
 /// Starting, querying, killing and restarting nodes.

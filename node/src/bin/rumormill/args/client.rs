@@ -179,7 +179,7 @@ pub(crate) struct BackupArgs {
                         grep '\"app/' all.jsonl | rumormill restore"
 )]
 pub(crate) struct RestoreArgs {
-    /// Backup file [default: stdin]
+    /// Backup file, or the output of `consul kv export` [default: stdin]
     #[arg(value_parser = parse::path_flag())]
     pub(crate) file: Option<PathBuf>,
     /// Also overwrite existing keys with the values in the backup
@@ -188,6 +188,10 @@ pub(crate) struct RestoreArgs {
     /// Report what would be written without writing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Skip the keys of a Consul export that cannot be stored, such as those with values over 64 KiB. By default,
+    /// they are listed and nothing is written
+    #[arg(long)]
+    pub(crate) skip_unsupported: bool,
     /// Restore even if the node is known to be missing data. If that data returns, counters are counted twice
     /// and newer values are replaced
     #[arg(long)]

@@ -1,6 +1,7 @@
 //! `rumormill backup` and `rumormill restore`. A backup is JSON Lines with one key per line. It contains no
 //! members, tombstones or writer identities, so it can be restored into any cluster, and more than once.
 
+mod consul;
 mod file;
 
 use super::connect::{
@@ -113,11 +114,20 @@ pub(crate) async fn backup(args: &BackupArgs) -> anyhow::Result<()> {
 /// Restores the missing keys of a backup, or all keys with `--overwrite`. Writes nothing if the file is
 /// invalid.
 pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
-    let RestoreArgs { file, overwrite, dry_run, force, target } = args;
+    let RestoreArgs { file, overwrite, dry_run, skip_unsupported, force, target } = args;
     let path = file.as_deref().unwrap_or(Path::new("-"));
     let name = if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() };
-    let lines = input::read(path).and_then(|text| parsed(&text));
-    let lines = lines.map_err(|why| Exit::usage(format!("{name}: {why}; nothing was written")))?;
+    let invalid = |why| Exit::usage(format!("{name}: {why}; nothing was written"));
+    let text = input::read(path).map_err(invalid)?;
+    let mut skipped = 0;
+    let lines = if consul::is_export(&text) {
+        let export = consul::read(&text, *skip_unsupported).map_err(invalid)?;
+        skipped = export.unsupported.len();
+        export.lines
+    } else {
+        parsed(&text).map_err(invalid)?
+    };
+    drop(text);
     let (client, all) = (client(target)?, lines.len());
     let progress = Progress::start("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
@@ -173,6 +183,9 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         if *overwrite {
             counts["replaced"] = replaced.into();
         }
+        if *skip_unsupported {
+            counts["skipped"] = skipped.into();
+        }
         print_json(&counts)?;
     } else {
         let were = if *dry_run { "would be written" } else { "written" };
@@ -181,7 +194,8 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         } else {
             format!("{} kept", count(kept as u64, "existing key"))
         };
-        print(&format!("{} {were}; {others}; {ended} expired\n", count(written as u64, "key")))?;
+        let skipped = if *skip_unsupported { format!("; {skipped} skipped") } else { String::new() };
+        print(&format!("{} {were}; {others}; {ended} expired{skipped}\n", count(written as u64, "key")))?;
     }
     if refused > 0 {
         bail!("{} could not be written; see the warnings above", count(refused as u64, "key"));
@@ -250,12 +264,14 @@ impl Restorer {
         }
         let is_same_kind = there.as_ref().is_some_and(|entry| entry.kind == *kind);
         let existing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
-        let (wanted, held) =
-            (elements(value).unwrap_or_default(), existing.and_then(elements).unwrap_or_default());
-        let adds = |from: &[Json], to: &[Json]| {
-            from.iter().filter(|it| !to.contains(it)).cloned().collect::<Vec<_>>()
-        };
-        let (missing, surplus) = (adds(&wanted, &held), adds(&held, &wanted));
+        let mut missing = Vec::new();
+        let mut surplus = Vec::new();
+        if *kind == Kind::Set {
+            let wanted = elements(value).unwrap_or_default();
+            let present = existing.and_then(elements).unwrap_or_default();
+            missing = difference(&wanted, &present);
+            surplus = difference(&present, &wanted);
+        }
         let restored = match &there {
             None => Restored::Written,
             Some(entry) if existing == Some(value) && entry.binary == *binary => return Ok(Restored::Kept),
@@ -315,6 +331,11 @@ impl Restorer {
         self.client.send_with::<Value>(Method::PUT, &format!("keys/{name}"), &condition, Some(&body)).await?;
         Ok(restored)
     }
+}
+
+/// Returns the elements of `set` that `other` does not contain.
+fn difference(set: &[Json], other: &[Json]) -> Vec<Json> {
+    set.iter().filter(|element| !other.contains(element)).cloned().collect()
 }
 
 fn has_changed(error: &anyhow::Error) -> bool {
