@@ -17,6 +17,8 @@ mod disk;
 mod backup;
 /// Restoring the output of `consul kv export`.
 mod consul_export;
+/// Values and arguments that look like something else.
+mod values;
 /// Signals, colours, resource limits and the order of tables.
 mod conventions;
 /// Starting, querying, killing and restarting nodes.

@@ -115,7 +115,7 @@ pub(crate) enum ClientCommand {
     /// Permanently revoke a token on all nodes
     Revoke {
         /// Token to revoke, or its ID (the sixth dot-separated field)
-        #[arg(value_name = "TOKEN")]
+        #[arg(value_name = "TOKEN", allow_hyphen_values = true)]
         revoked: String,
         #[command(flatten)]
         target: Target,

@@ -27,6 +27,7 @@ use rumormill_node::trust::RENEW_BEFORE;
 use serde::Serialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
+use std::io::{IsTerminal, stderr};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 use tracing::warn;
@@ -308,6 +309,7 @@ async fn set(
     ttl_ms: Option<u64>,
     target: &Target,
 ) -> anyhow::Result<()> {
+    let looks_typed = serde_json::from_str::<Value>(value).is_ok_and(|parsed| !parsed.is_string());
     let value = if value_json {
         let why = |error| {
             Exit::usage(format!("'{value}' is not JSON ({error}); omit --value-json to store a string"))
@@ -319,6 +321,11 @@ async fn set(
     let path = format!("keys/{}", key_path(key));
     let body = SetBody { value, ttl_ms, kind: SetKind::Register };
     let entry: EntryView = client(target)?.send(Method::PUT, &path, Some(&body)).await.map_err(explain)?;
+    if looks_typed && !value_json && stderr().is_terminal() {
+        eprintln!(
+            "note: the value was stored as a string; use --value-json to store a boolean, a number or other JSON"
+        );
+    }
     if target.json {
         print_json(&entry)
     } else {
