@@ -89,7 +89,7 @@ pub enum CapacityLevel {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EntryExtension {
     /// True if the register contains raw bytes instead of JSON. `value` then lists the bytes as numbers from 0
-    /// to 255. Watch events omit this field.
+    /// to 255.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub binary: bool,
 }

@@ -6,9 +6,9 @@
 use crate::handle::{NodeHandle, Stopped};
 use crate::observability::events::{Start, Subscription};
 use crate::read::{Feed, Reader};
-use crate::runtime::convert::plain;
+use crate::runtime::convert::{KeyEvent, plain};
 use futures_util::Stream;
-use rumormill_api::{MemberEvent, WatchEvent, exact};
+use rumormill_api::{MemberEvent, WatchEvent};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -70,7 +70,7 @@ impl NodeHandle {
 /// always delivered. The stream ends when the node stops.
 #[derive(Debug)]
 pub struct Watch {
-    events: mpsc::Receiver<exact::WatchEvent>,
+    events: mpsc::Receiver<KeyEvent>,
 }
 
 impl Watch {
@@ -108,9 +108,9 @@ impl Stream for Watch {
     }
 }
 
-fn to_public(event: exact::WatchEvent) -> WatchEvent {
-    let exact::WatchEvent { id, at_us, from, key, kind, entry } = event;
-    WatchEvent { id, at_us, from, key, kind, entry: entry.map(plain) }
+fn to_public(event: KeyEvent) -> WatchEvent {
+    let KeyEvent { id, at_us, from, key, kind, entry } = event;
+    WatchEvent { id, at_us, from, key, kind, entry: entry.map(|entry| plain(entry.base)) }
 }
 
 /// A stream of member status changes. Use [`MemberEvents::next`] or the [`Stream`] implementation.

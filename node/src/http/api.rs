@@ -3,35 +3,28 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::admission::Admission;
 use super::authentication::Authenticator;
-use super::authorization::{Attributed, Permissions, select};
+use super::authorization::Attributed;
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::policy::{Clients, Policy, ScopeRule};
-use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::problem::{Body, Failure, Named, problem};
 use super::routes::Routes;
-use super::{cluster, peers, sse};
+use super::{cluster, peers};
 use crate::handle::NodeHandle;
-use crate::observability::events::{Preamble, Start};
-use crate::read::{Feed, Reader};
+use crate::read::Reader;
 use crate::runtime::gate::Need;
 use crate::trust::{InvalidTokenId, TokenId};
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::Response;
-use axum::response::sse::Event;
+use axum::http::StatusCode;
 use axum::{Extension, Json};
-use futures_util::{StreamExt, stream};
 use rumormill_api::{
     CodeBody, CodeView, ExtendedIncidentList, ExtendedStatus, IncidentList, JoinBody, JoiningView,
-    MemberList, MinuteList, Problem, RevokeBody, Role, StatusView, WatchEvent, exact,
+    MemberList, MinuteList, Problem, RevokeBody, Role, StatusView,
 };
 use rumormill_core::NodeId;
-use serde::Deserialize;
 use std::time::Duration;
-use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
@@ -47,7 +40,7 @@ pub(super) fn routes() -> Routes {
         .merge(super::prometheus::routes())
         .merge(keys::routes())
         .merge(super::history::routes())
-        .api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .merge(super::watch::routes())
         .merge(cluster::routes())
         .merge(config::routes())
         .api(routes!(join), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
@@ -179,76 +172,6 @@ async fn revoke(
         node.flush().await?;
     }
     Ok(Json(RevokeBody { token: token.to_string() }))
-}
-
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-struct WatchQuery {
-    /// Watch only the keys that start with this prefix.
-    #[serde(default)]
-    #[param(required = false)]
-    prefix: String,
-    /// An alternative to the `Last-Event-ID` header for clients that cannot set it. The header takes
-    /// precedence.
-    last_event_id: Option<String>,
-}
-
-/// Streams changes to keys as server-sent events.
-///
-/// The stream starts with an event that has only an ID, from which the client can resume. The data of each
-/// `change` event and each `gone` event (deleted or expired) is a `WatchEvent`.
-///
-/// With `Last-Event-ID`, the stream starts with the latest state of each key that changed since that event.
-/// If the node cannot determine those keys, it sends a `reset` event followed by all entries, and the client
-/// must discard its previous state. This happens if the ID is from another node or is too old, and always for
-/// the ID `0`.
-///
-/// A scoped token receives only the keys in its scope.
-#[utoipa::path(get, path = "/watch", tag = "store", params(
-    WatchQuery,
-    ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
-), responses(
-    (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
-))]
-async fn watch(
-    reader: Reader,
-    headers: HeaderMap,
-    Extension(permissions): Extension<Permissions>,
-    Extension(admission): Extension<Admission>,
-    QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
-) -> Result<Response, Failure> {
-    let selection = select(&reader, &prefix)?;
-    let header = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
-    let start = header.or(last_event_id).map_or(Start::Now, Start::After);
-    if matches!(start, Start::After(_)) {
-        reader.node().pass_gate().await?;
-    }
-    let feed = Feed::start(reader, selection, start).await?;
-    let first = preamble_event(feed.preamble());
-    let events = stream::iter(first).chain(feed.into_stream().map(line));
-    Ok(sse::respond(events, permissions, &admission))
-}
-
-fn preamble_event(preamble: &Preamble) -> Option<Event> {
-    let reset = Event::default().event("reset").data("{}");
-    match preamble {
-        Preamble::Nothing => None,
-        Preamble::Place(place) => Some(Event::default().id(place)),
-        // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
-        // is empty.
-        Preamble::Everything { place, is_empty: true } => Some(reset.id(place)),
-        Preamble::Everything { .. } => Some(reset),
-    }
-}
-
-fn line(event: exact::WatchEvent) -> Event {
-    let text = serde_json::to_string(&event).expect("a watch event always encodes");
-    let line = Event::default().event(if event.entry.is_some() { "change" } else { "gone" }).data(text);
-    match event.id {
-        Some(id) => line.id(id),
-        None => line,
-    }
 }
 
 /// Joins the cluster of another node.

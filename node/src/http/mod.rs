@@ -46,6 +46,7 @@ mod service_query;
 mod services;
 mod trace;
 mod upgrade;
+mod watch;
 
 pub use keys::PAGE_MAX;
 pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};

@@ -292,7 +292,7 @@ impl Observer {
             let mut gone = Vec::new();
             for event in self.reader.page_of_changes(&mut changed).await? {
                 match event.entry {
-                    Some(entry) => entries.push(entry),
+                    Some(entry) => entries.push(entry.base),
                     None => gone.push(Gone { key: event.key, kind: event.kind }),
                 }
             }

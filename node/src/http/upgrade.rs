@@ -33,6 +33,11 @@ pub(crate) struct Upgrade {
     protocol: &'static str,
 }
 
+/// Returns `true` if a request asks for an upgrade to WebSocket.
+pub(super) fn is_requested(headers: &HeaderMap) -> bool {
+    has_token(headers, header::CONNECTION, "upgrade") && has_token(headers, header::UPGRADE, "websocket")
+}
+
 /// Validates an upgrade request. `what` describes the endpoint in the error for a plain HTTP request.
 pub(crate) fn upgrade(
     request: Request,
@@ -40,9 +45,7 @@ pub(crate) fn upgrade(
     supported: &'static [&'static str],
 ) -> Result<Upgrade, Failure> {
     let headers = request.headers();
-    let asks =
-        has_token(headers, header::CONNECTION, "upgrade") && has_token(headers, header::UPGRADE, "websocket");
-    if !asks {
+    if !is_requested(headers) {
         let detail = format!(
             "{} is {what}: connect with a WebSocket client and one of the subprotocols {}",
             request.uri().path(),

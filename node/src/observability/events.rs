@@ -8,12 +8,12 @@ use super::incidents::Incidents;
 use super::minutes::Minutes;
 use super::timings::Timings;
 use super::trace::Trace;
-use crate::runtime::convert;
+use crate::runtime::convert::{self, KeyEvent};
 use crate::runtime::disk::DiskWatch;
 use crate::runtime::driver::Listener;
 use crate::runtime::gate::Gate;
 use crate::trust::{Proofs, token_under};
-use rumormill_api::{Catalog, MemberEvent, exact};
+use rumormill_api::{Catalog, MemberEvent};
 use rumormill_core::engine::Notice;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
@@ -96,6 +96,11 @@ impl Subscription {
     /// Returns the changes since the last call.
     pub(crate) fn take(&self) -> Changes {
         mem::take(&mut *self.changes())
+    }
+
+    /// Returns the number of key changes that have not been taken.
+    pub(crate) fn pending_keys(&self) -> usize {
+        self.changes().keys.len()
     }
 
     /// Resolves when a matching change has occurred since the last call.
@@ -264,14 +269,15 @@ impl Events {
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
-    pub(crate) fn watch_event(&self, change: &Change, engine: &Engine<Store>) -> exact::WatchEvent {
-        exact::WatchEvent {
+    pub(crate) fn watch_event(&self, change: &Change, engine: &Engine<Store>) -> KeyEvent {
+        let entry = convert::entry_of(engine, &change.key, change.kind);
+        KeyEvent {
             id: Some(self.id(change.number)),
             at_us: change.at.as_micros(),
             from: change.from.clone(),
             key: change.key.as_str().to_owned(),
             kind: change.kind,
-            entry: convert::entry_of(engine, &change.key, change.kind),
+            entry: entry.map(|entry| convert::extended(engine, entry)),
         }
     }
 
@@ -365,7 +371,7 @@ impl Events {
     /// Returns the largest number of key changes pending for any subscriber.
     pub(crate) fn most_behind(&self) -> u64 {
         let waiting = self.subscriptions.iter().filter_map(Weak::upgrade);
-        waiting.map(|subscription| subscription.changes().keys.len() as u64).max().unwrap_or_default()
+        waiting.map(|subscription| subscription.pending_keys() as u64).max().unwrap_or_default()
     }
 
     /// Sets whether tracing stays enabled without observers.

@@ -4,10 +4,9 @@ use super::page::Selection;
 use super::reader::{Interrupted, Reader};
 use super::scan::Scan;
 use crate::handle::Stopped;
-use crate::observability::events::{Change, Preamble, Start, Subscription};
-use crate::runtime::convert::Entry;
+use crate::observability::events::{CHANGES_MAX, Change, Preamble, Start, Subscription};
+use crate::runtime::convert::{ExtendedEntry, KeyEvent};
 use futures_util::{Stream, StreamExt, stream};
-use rumormill_api::exact::WatchEvent;
 use rumormill_core::NodeId;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -59,7 +58,7 @@ impl Feed {
     }
 
     /// Waits for the next page of events. Cancelling the call can lose events.
-    pub(crate) async fn next_page(&mut self) -> Result<Vec<WatchEvent>, Interrupted> {
+    pub(crate) async fn next_page(&mut self) -> Result<Vec<KeyEvent>, Interrupted> {
         if let Some(snapshot) = &mut self.snapshot {
             let events = snapshot.next_page(self.reader.node().id()).await?;
             if snapshot.scan.is_done() {
@@ -67,9 +66,9 @@ impl Feed {
             }
             return Ok(events);
         }
-        while self.changes.is_empty() {
+        if self.changes.is_empty() {
             tokio::select! {
-                () = self.subscription.changed() => {}
+                () = self.pending_exceeds(0) => {}
                 () = self.reader.node().0.caller.ended() => return Err(Stopped.into()),
             }
             self.changes = self.subscription.take().in_order().into();
@@ -77,8 +76,19 @@ impl Feed {
         self.reader.page_of_changes(&mut self.changes).await
     }
 
+    /// Resolves when more keys have changed than the node keeps for watchers that resume.
+    pub(crate) async fn lagging(&self) {
+        self.pending_exceeds(CHANGES_MAX).await;
+    }
+
+    async fn pending_exceeds(&self, count: usize) {
+        while self.subscription.pending_keys() <= count {
+            self.subscription.changed().await;
+        }
+    }
+
     /// Returns the events as a stream, which ends when a read fails.
-    pub(crate) fn into_stream(self) -> impl Stream<Item = WatchEvent> {
+    pub(crate) fn into_stream(self) -> impl Stream<Item = KeyEvent> {
         let pages = stream::unfold(self, async |mut feed: Self| {
             let page = feed.next_page().await.ok()?;
             Some((page, feed))
@@ -88,17 +98,17 @@ impl Feed {
 }
 
 impl Snapshot {
-    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<WatchEvent>, Interrupted> {
-        let to_event = |entry: Entry| WatchEvent {
+    async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<KeyEvent>, Interrupted> {
+        let to_event = |entry: ExtendedEntry| KeyEvent {
             id: None,
-            at_us: entry.stamp_us.unwrap_or_default(),
-            from: entry.author.clone().filter(|author| author != own_id),
-            key: entry.key.clone(),
-            kind: entry.kind,
+            at_us: entry.base.stamp_us.unwrap_or_default(),
+            from: entry.base.author.clone().filter(|author| author != own_id),
+            key: entry.base.key.clone(),
+            kind: entry.base.kind,
             entry: Some(entry),
         };
         let entries = self.scan.next_page().await?;
-        let mut events: Vec<WatchEvent> = entries.into_iter().map(to_event).collect();
+        let mut events: Vec<KeyEvent> = entries.into_iter().map(to_event).collect();
         if self.scan.is_done()
             && let Some(last) = events.last_mut()
         {

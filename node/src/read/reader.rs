@@ -4,9 +4,10 @@ use super::page::{PageItem, PageSize, Selection};
 use super::redact::Redact;
 use crate::handle::{NodeHandle, Stopped};
 use crate::observability::events::{Change, Start, WatchStart};
+use crate::runtime::convert::KeyEvent;
 use crate::runtime::store_driver::{StoreDriver, extended_status};
 use crate::trust::{Credential, Invalidated, Scope};
-use rumormill_api::{ExtendedStatus, MinuteList, exact};
+use rumormill_api::{ExtendedStatus, MinuteList};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
 use std::collections::VecDeque;
@@ -89,7 +90,7 @@ impl Reader {
     pub(crate) async fn page_of_changes(
         &self,
         changes: &mut VecDeque<Change>,
-    ) -> Result<Vec<exact::WatchEvent>, Interrupted> {
+    ) -> Result<Vec<KeyEvent>, Interrupted> {
         let mut pending = mem::take(changes);
         let read = self.call(move |driver| {
             let mut events = Vec::new();

@@ -67,6 +67,18 @@ pub(crate) type Entry = exact::EntryView;
 /// An entry with the fields that were added after 0.1.1.
 pub(crate) type ExtendedEntry = rumormill_api::Extended<Entry, rumormill_api::EntryExtension>;
 
+/// An [`exact::WatchEvent`] whose entry has the newer fields.
+#[derive(Debug, PartialEq, Serialize)]
+pub(crate) struct KeyEvent {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) id: Option<String>,
+    pub(crate) at_us: u64,
+    pub(crate) from: Option<NodeId>,
+    pub(crate) key: String,
+    pub(crate) kind: Kind,
+    pub(crate) entry: Option<ExtendedEntry>,
+}
+
 /// Adds the newer fields to an entry that has just been read from `engine`.
 pub(crate) fn extended(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
     let mut extension = rumormill_api::EntryExtension::default();

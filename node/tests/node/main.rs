@@ -35,6 +35,8 @@ mod owners;
 mod links;
 /// The dashboard's WebSocket.
 mod observe;
+/// Watches over WebSocket.
+mod watch_socket;
 /// The Maelstrom adapter.
 mod maelstrom;
 /// The Prometheus and Grafana files in `deploy/`.

@@ -1,4 +1,5 @@
 use super::fixture::Fixture;
+use super::until;
 
 #[test]
 fn token_id_may_start_with_a_dash() {
@@ -21,4 +22,18 @@ fn set_notes_on_a_terminal_that_it_stored_json_as_a_string() {
         assert_eq!(shown.contains("stored as a string; use --value-json"), has_note, "{arguments}: {shown}");
     }
     assert_eq!(fixture.run("rumormill set flag false 2>&1"), "flag = false\n");
+}
+
+#[test]
+fn watch_shows_that_a_value_is_binary() {
+    let fixture = Fixture::new("binary-watch", "");
+    for (command, expected) in
+        [("rumormill watch", "(binary, 3 bytes)"), ("rumormill watch --json", r#""binary":true"#)]
+    {
+        let _watch = fixture.spawn(command);
+        until(expected, || {
+            fixture.run("rumormill set logo abc --bytes");
+            fixture.read("out").contains(expected).then_some(())
+        });
+    }
 }

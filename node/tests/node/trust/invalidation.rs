@@ -2,6 +2,7 @@ use super::badges;
 use super::roles::observe;
 use crate::connection::{Connection, Server, request_start};
 use crate::support::{CLUSTER, Client as Socket, request};
+use crate::watch_socket;
 use futures_util::future::join_all;
 use rumormill_api::Role;
 use rumormill_core::Codec;
@@ -141,6 +142,10 @@ impl Walker<'_> {
         self.keep("/gossip", Connection(member.0.into_inner()), "");
         let observer = observe(node, self.token).await?;
         self.keep("/observe", Connection(observer.0.into_inner()), "");
+        for path in watch_socket::PATHS {
+            let watch = watch_socket::open_with_token(node, path, self.token).await.ok()?;
+            self.keep(&format!("WebSocket {path}"), Connection(watch.0.into_inner()), "");
+        }
         Some(())
     }
 

@@ -24,7 +24,7 @@ use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
 use rumormill_node::prefix::Prefix;
 use rumormill_node::trust::RENEW_BEFORE;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use std::io::{IsTerminal, stderr};
@@ -352,12 +352,12 @@ async fn increment(counter: &str, by: i64, target: &Target) -> anyhow::Result<()
 async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
     let mut changes = client(target)?.watch(prefix, None).await.map_err(explain)?;
     loop {
-        let why = match changes.next_as::<WatchEvent>().await {
+        let why = match changes.next_as::<Json>().await {
             Ok(Some(Some(change))) => {
                 if target.json {
                     print_json(&change)?
                 } else {
-                    print(&format_change(&change))?
+                    print(&format_change(&change)?)?
                 }
                 continue;
             }
@@ -386,7 +386,14 @@ async fn watch(prefix: &str, target: &Target) -> anyhow::Result<()> {
     }
 }
 
-fn format_change(change: &WatchEvent) -> String {
+fn format_change(json: &Json) -> anyhow::Result<String> {
+    #[derive(Deserialize)]
+    struct EventExtension {
+        entry: Option<EntryExtension>,
+    }
+    let change: WatchEvent = serde_json::from_str(json.0.get()).context("the node sent an invalid event")?;
+    let extension: EventExtension = serde_json::from_str(json.0.get())?;
+    let is_binary = extension.entry.is_some_and(|entry| entry.binary);
     let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
     // Counters and sets that existed before the watch began have no timestamp.
     let is_known = change.at_us > 0;
@@ -394,10 +401,10 @@ fn format_change(change: &WatchEvent) -> String {
         if is_known { (clock(change.at_us), from) } else { ("  was there  ".to_owned(), String::new()) };
     let key = &change.key;
     let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
-    match &change.entry {
-        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview(&entry.value, false)),
+    Ok(match &change.entry {
+        Some(entry) => format!("{time}  {key}{kind} = {}  {from}\n", preview(&entry.value, is_binary)),
         None => format!("{time}  {key}{kind} is gone  {from}\n"),
-    }
+    })
 }
 
 async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {

@@ -1,0 +1,151 @@
+//! The watch of keys. Server-sent events and WebSocket messages are two encodings of the same [`Feed`].
+
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::socket::{self, Closed, Source, WatchSocket};
+use crate::handle::NodeHandle;
+use crate::http::admission::Admission;
+use crate::http::authorization::{Permissions, select};
+use crate::http::policy::{Policy, ScopeRule};
+use crate::http::problem::{Failure, QueryString};
+use crate::http::routes::Routes;
+use crate::http::{sse, upgrade};
+use crate::observability::events::{Preamble, Start};
+use crate::read::{Feed, Reader};
+use crate::runtime::convert::KeyEvent;
+use crate::runtime::gate::Need;
+use axum::Extension;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::response::sse::Event;
+use futures_util::{StreamExt, stream};
+use rumormill_api::{Role, WatchEvent};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::convert::Infallible;
+use tokio_tungstenite::tungstenite::Message;
+use utoipa::IntoParams;
+use utoipa_axum::routes;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct WatchQuery {
+    /// Watch only the keys that start with this prefix.
+    #[serde(default)]
+    #[param(required = false)]
+    prefix: String,
+    /// An alternative to the `Last-Event-ID` header for clients that cannot set it. The header takes
+    /// precedence.
+    last_event_id: Option<String>,
+}
+
+/// Streams changes to keys as server-sent events, or over a WebSocket.
+///
+/// The stream starts with an event that has only an ID, from which the client can resume. The data of each
+/// `change` event and each `gone` event (deleted or expired) is a `WatchEvent`.
+///
+/// With `Last-Event-ID`, the stream starts with the latest state of each key that changed since that event.
+/// If the node cannot determine those keys, it sends a `reset` event followed by all entries, and the client
+/// must discard its previous state. This happens if the ID is from another node or is too old, and always for
+/// the ID `0`.
+///
+/// A WebSocket client offers the subprotocol `rumormill.watch.v1`, and can offer its token as a second one. Each
+/// message is a JSON object whose field `event` is `start`, `reset`, `change` or `gone`, with the event's `id` and data.
+///
+/// A scoped token receives only the keys in its scope.
+#[utoipa::path(get, path = "/watch", tag = "store", params(
+    WatchQuery,
+    ("Last-Event-ID" = Option<String>, Header, description = "The ID of the last event that the client received"),
+), responses(
+    (status = 101, description = "The same events over a WebSocket"),
+    (status = 200, description = "A stream of events that ends when the node stops", body = WatchEvent, content_type = "text/event-stream"),
+))]
+async fn watch(
+    State(node): State<NodeHandle>,
+    reader: Reader,
+    Extension(permissions): Extension<Permissions>,
+    Extension(admission): Extension<Admission>,
+    QueryString(WatchQuery { prefix, last_event_id }): QueryString<WatchQuery>,
+    request: Request,
+) -> Result<Response, Failure> {
+    let selection = select(&reader, &prefix)?;
+    let header = request.headers().get("last-event-id");
+    let header = header.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
+    let start = header.or(last_event_id).map_or(Start::Now, Start::After);
+    if matches!(start, Start::After(_)) {
+        node.pass_gate().await?;
+    }
+    let feed = Feed::start(reader, selection, start).await?;
+    if upgrade::is_requested(request.headers()) {
+        return socket::respond(feed, request, admission, node);
+    }
+    let first = preamble_event(feed.preamble());
+    let events = stream::iter(first).chain(feed.into_stream().map(change_event));
+    Ok(sse::respond(events, permissions, &admission))
+}
+
+impl Source for Feed {
+    async fn send_to(mut self, socket: &mut WatchSocket) -> Result<Infallible, Closed> {
+        socket.send(preamble_message(self.preamble()).into_iter().collect()).await?;
+        loop {
+            let page = socket.wait_for(self.next_page()).await??;
+            // Changes accumulate while the client blocks the write, so their number needs a limit.
+            tokio::select! {
+                biased;
+                sent = socket.send(page.into_iter().map(change_message).collect()) => sent?,
+                () = self.lagging() => return Err(Closed::Slow),
+            }
+        }
+    }
+}
+
+fn preamble_event(preamble: &Preamble) -> Option<Event> {
+    let reset = Event::default().event("reset").data("{}");
+    match preamble {
+        Preamble::Nothing => None,
+        Preamble::Place(place) => Some(Event::default().id(place)),
+        // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
+        // is empty.
+        Preamble::Everything { place, is_empty: true } => Some(reset.id(place)),
+        Preamble::Everything { .. } => Some(reset),
+    }
+}
+
+fn preamble_message(preamble: &Preamble) -> Option<Message> {
+    let content = match preamble {
+        Preamble::Nothing => return None,
+        Preamble::Place(place) => json!({ "event": "start", "id": place }),
+        Preamble::Everything { place, is_empty: true } => json!({ "event": "reset", "id": place }),
+        Preamble::Everything { .. } => json!({ "event": "reset" }),
+    };
+    Some(Message::text(content.to_string()))
+}
+
+fn change_event(change: KeyEvent) -> Event {
+    let text = serde_json::to_string(&change).expect("a watch event always encodes");
+    let event = Event::default().event(event_name(&change)).data(text);
+    match change.id {
+        Some(id) => event.id(id),
+        None => event,
+    }
+}
+
+fn change_message(change: KeyEvent) -> Message {
+    #[derive(Serialize)]
+    struct Content {
+        event: &'static str,
+        #[serde(flatten)]
+        change: KeyEvent,
+    }
+    let content = Content { event: event_name(&change), change };
+    Message::text(serde_json::to_string(&content).expect("a watch event always encodes"))
+}
+
+fn event_name(change: &KeyEvent) -> &'static str {
+    if change.entry.is_some() { "change" } else { "gone" }
+}

@@ -1,0 +1,10 @@
+//! The watches of keys and of services. `socket` is their WebSocket transport.
+
+mod keys;
+mod socket;
+
+use super::routes::Routes;
+
+pub(super) fn routes() -> Routes {
+    keys::routes()
+}

@@ -1,0 +1,197 @@
+//! Tests of the watches over WebSocket.
+
+use crate::connection::{Connection, Server};
+use crate::support::{CLUSTER, Client as Socket, metric, node, request, until};
+use crate::trust::scopes::{INSIDE, populate, scoped_token};
+use futures_util::StreamExt;
+use rumormill_api::Role;
+use rumormill_core::CloseCode;
+use rumormill_node::client::Client;
+use rumormill_node::{NodeHandle, rlimit};
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+const SUBPROTOCOL: &str = "rumormill.watch.v1";
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// A path for each kind of watch.
+pub(crate) const PATHS: [&str; 2] = ["watch", "watch?last_event_id=0"];
+
+async fn start() -> NodeHandle {
+    node("a").start().await.expect("the node starts")
+}
+
+async fn open(node: &NodeHandle, path: &str) -> Socket {
+    Socket::connect(node, &format!("/api/v1/{path}"), SUBPROTOCOL).await
+}
+
+/// Opens a watch as a browser does. The error is the status of the response.
+pub(crate) async fn open_with_token(
+    node: &NodeHandle,
+    path: &str,
+    token: &str,
+) -> Result<Socket, Option<u16>> {
+    let offered = format!("{SUBPROTOCOL}, {token}");
+    let origin = [("origin", "https://app.example")];
+    let opened = Socket::try_connect(node, &format!("/api/v1/{path}"), &offered, &origin).await;
+    opened.map_err(|error| match error {
+        Error::Http(response) => Some(response.status().as_u16()),
+        _ => None,
+    })
+}
+
+fn id(message: &Value) -> &str {
+    message["id"].as_str().expect("the message has an ID")
+}
+
+async fn expect_event(socket: &mut Socket, event: &str, key: &str) -> Value {
+    let message = socket.json().await;
+    assert_eq!(message["event"], event, "{message}");
+    assert_eq!(message["key"], key, "{message}");
+    message
+}
+
+#[tokio::test]
+async fn key_watch_resumes_with_the_changes_that_it_missed() {
+    let node = start().await;
+    let mut socket = open(&node, "watch?prefix=app/").await;
+    assert_eq!(socket.json().await["event"], "start");
+    node.set("app/a", 1).await.expect("set");
+    let last = expect_event(&mut socket, "change", "app/a").await;
+    assert_eq!(last["entry"]["value"], 1);
+    drop(socket);
+
+    node.set("other", 2).await.expect("set");
+    node.set("app/b", 2).await.expect("set");
+    node.delete("app/a").await.expect("delete");
+    let mut socket = open(&node, &format!("watch?prefix=app/&last_event_id={}", id(&last))).await;
+    expect_event(&mut socket, "change", "app/b").await;
+    expect_event(&mut socket, "gone", "app/a").await;
+}
+
+#[tokio::test]
+async fn snapshot_is_limited_to_the_scope_and_only_its_end_has_an_id() {
+    let Server { node, keys, .. } = Server::start().await;
+    let token = scoped_token(&keys, Role::Read, &["app/", "web/"]);
+    let mut empty = open_with_token(&node, "watch?last_event_id=0", &token).await.expect("a watch");
+    assert!(empty.json().await["id"].is_string());
+    populate(&node).await;
+    expect_event(&mut empty, "change", INSIDE[0]).await;
+
+    let mut socket = open_with_token(&node, "watch?last_event_id=unknown", &token).await.expect("a watch");
+    assert_eq!(socket.json().await, json!({ "event": "reset" }));
+    for key in INSIDE {
+        let message = expect_event(&mut socket, "change", key).await;
+        assert_eq!(message["id"].is_string(), INSIDE.last() == Some(&key));
+    }
+    assert_eq!(open_with_token(&node, "watch?prefix=other/", &token).await.err(), Some(Some(403)));
+}
+
+#[tokio::test]
+async fn both_transports_mark_binary_values_in_snapshots_and_changes() {
+    let node = start().await;
+    let put = async |is_binary: bool| {
+        let body = json!({ "value": [0, 255], "binary": is_binary }).to_string();
+        assert_eq!(request(&node, "PUT", "/api/v1/keys/k", &[], &body).await.status, 200);
+    };
+    put(true).await;
+    let mut socket = open(&node, "watch?last_event_id=0").await;
+    let mut stream = Client::new(&node.url()).expect("a URL").watch("", Some("0")).await.expect("a watch");
+    socket.json().await;
+    stream.next().await.expect("a reset");
+    for is_binary in [true, false, true] {
+        let mut event: Value = stream.next_as().await.expect("a valid event").flatten().expect("a change");
+        assert_eq!(event["entry"]["binary"].as_bool(), is_binary.then_some(true));
+        event["event"] = "change".into();
+        assert_eq!(socket.json().await, event);
+        put(!is_binary).await;
+    }
+}
+
+#[tokio::test]
+async fn watch_requires_a_read_token_or_an_allowed_origin() {
+    let server = Server::start().await;
+    let metrics_token = server.keys.token(CLUSTER, Role::Metrics, HOUR);
+    let keyless = start().await;
+    for path in PATHS {
+        assert_eq!(open_with_token(&server.node, path, "none").await.err(), Some(Some(401)));
+        assert_eq!(open_with_token(&server.node, path, &metrics_token).await.err(), Some(Some(403)));
+        assert_eq!(open_with_token(&keyless, path, "none").await.err(), Some(Some(403)));
+        open(&keyless, path).await;
+    }
+}
+
+#[tokio::test]
+async fn sockets_share_the_watch_limit_until_they_close() {
+    rlimit::raise_limit();
+    let server = Server::start().await;
+    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let mut sockets = Vec::new();
+    for path in PATHS.iter().cycle().take(384) {
+        sockets.push(open_with_token(&server.node, path, &token).await.expect("a watch"));
+    }
+    assert_eq!(open_with_token(&server.node, "watch", &token).await.err(), Some(Some(503)));
+    assert_eq!(server.connect("/").await.start_get("/api/v1/watch", &token).await.status(), Some(503));
+    let other = server.keys.token(CLUSTER, Role::Read, HOUR);
+    open_with_token(&server.node, "watch", &other).await.expect("the reserve admits another token");
+    sockets.pop();
+    until("a free slot", async || open_with_token(&server.node, "watch", &token).await.ok()).await;
+}
+
+#[tokio::test]
+async fn client_that_never_reads_is_dropped_before_its_backlog_grows() {
+    let node = start().await;
+    let _socket = open(&node, "watch").await;
+    until("the socket's buffers to fill", async || {
+        for number in 0..20 {
+            node.set(&format!("large/{number}"), "x".repeat(60_000)).await.expect("set");
+        }
+        (metric(&node, "rumormill_followers_behind").await == 20).then_some(())
+    })
+    .await;
+    // The operating system can enlarge the buffers, so the number of writes that it takes varies.
+    for batch in 0.. {
+        for number in 0..500 {
+            node.set(&format!("small/{batch}/{number}"), 1).await.expect("set");
+        }
+        assert!(metric(&node, "rumormill_followers_behind").await <= 4_096);
+        if metric(&node, "rumormill_followers").await == 0 {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_client_that_ignores_pings_is_disconnected() {
+    let node = start().await;
+    let unresponsive = open(&node, "watch").await;
+    let mut responsive = open(&node, "watch").await;
+    responsive.json().await;
+    for _ in 0..5 {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(16)).await;
+        tokio::time::resume();
+        let frame = responsive.0.next().await;
+        assert!(matches!(frame, Some(Ok(Message::Ping(_)))), "{frame:?}");
+    }
+    let received = Connection(unresponsive.0.into_inner()).read_until_closed().await;
+    assert!(received.expect("the connection closes").ends_with("did not respond to pings"));
+}
+
+#[tokio::test]
+async fn close_frame_gives_the_reason() {
+    let node = start().await;
+    for text in ["subscribe".to_owned(), "x".repeat(1_025)] {
+        let mut socket = open(&node, "watch").await;
+        socket.text(&text).await;
+        assert_eq!(
+            socket.closed().await,
+            (CloseCode::Malformed.number(), "a watch accepts no messages".to_owned())
+        );
+    }
+    let mut socket = open(&node, "watch").await;
+    let ((code, _), ()) = tokio::join!(socket.closed(), node.shutdown());
+    assert_eq!(code, CloseCode::GoingAway.number());
+}
