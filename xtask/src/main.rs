@@ -11,6 +11,7 @@ mod checks;
 mod cycles;
 mod demo;
 mod dist;
+mod embedded;
 mod finish;
 mod imports;
 mod interop;

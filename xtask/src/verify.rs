@@ -1,14 +1,14 @@
 //! `cargo xtask verify`, which runs every check that a change must pass, and `cargo xtask fix`.
 //!
 //! `verify` does not modify the working tree. It compiles all packages with one profile, and the browser
-//! tests and `demo` reuse the resulting binary. Checks that need a separate build or run for a long time have
+//! tests and `demo` reuse the resulting binary. Checks that need another profile or run for a long time have
 //! their own commands.
 
 use crate::{
     args::Group,
     bundle,
     checks::{Checks, FORMAT, LINTS},
-    dependencies, groups, process,
+    dependencies, embedded, groups, process,
     progress::Progress,
     project::Project,
     standalone,
@@ -31,6 +31,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         checks.run(LINTS, || lints(project));
         checks.run("docs", || docs(project));
         checks.run("builds without std", || bare(project));
+        checks.run("embedded library", || embedded::check(project));
     });
     checks.run("dashboard size", || bundle::check_size(project));
     checks.run("working tree", || {
