@@ -90,12 +90,12 @@ impl From<InstanceView> for ServiceView {
 
 impl From<ClusterView> for Catalog {
     fn from(ClusterView { members, services }: ClusterView) -> Self {
-        Self { members, instances: services.into_iter().map(Into::into).collect() }
+        Self::new(members, services.into_iter().map(Into::into).collect())
     }
 }
 
 impl From<Catalog> for ClusterView {
-    fn from(Catalog { members, instances }: Catalog) -> Self {
+    fn from(Catalog { members, instances, .. }: Catalog) -> Self {
         Self { members, services: instances.into_iter().map(Into::into).collect() }
     }
 }

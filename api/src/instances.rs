@@ -2,8 +2,11 @@
 //! and nodes understand each other. The OpenAPI document keeps the released names.
 
 use crate::http::{MemberView, ServiceView};
-use rumormill_core::{Health, Instance, Member, NodeId, Service, Tags, TtlCheck, Weights};
+use rumormill_core::{
+    CheckResult, Health, Instance, Member, NodeId, Service, TaggedAddress, Tags, TtlCheck, Weights,
+};
 use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeMap;
 
 /// The health reason of a configured service until its check has a result.
 pub const NOT_CHECKED: &str = "not checked yet";
@@ -56,6 +59,18 @@ pub struct InstanceView {
     /// The health that the member published. Absent unless `health` overrides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reported: Option<ReportedHealth>,
+    /// The instance's checks, each with its `id`, `kind`, `health`, `output`, `name` and `notes`. Absent if the
+    /// other fields describe the only result.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Object>))]
+    pub checks: Vec<CheckResult>,
+    /// Additional addresses, each with its `tag`, `address` and `port`. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Object>))]
+    pub tagged_addresses: Vec<TaggedAddress>,
+    /// Consul's `EnableTagOverride`, which has no effect. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tag_override: bool,
 }
 
 /// The health of an instance, regardless of maintenance and of its member's status.
@@ -94,6 +109,9 @@ impl InstanceView {
             maintenance: instance.maintenance.clone(),
             persist: instance.persist,
             reported,
+            checks: instance.checks.clone(),
+            tagged_addresses: instance.tagged_addresses.clone(),
+            tag_override: instance.tag_override,
         }
     }
 
@@ -124,6 +142,9 @@ impl From<ServiceView> for InstanceView {
             maintenance,
             persist: false,
             reported,
+            checks: Vec::new(),
+            tagged_addresses: Vec::new(),
+            tag_override: false,
         }
     }
 }
@@ -167,12 +188,16 @@ pub struct Catalog {
     /// All known instances, sorted by node, service name and ID.
     #[serde(rename = "services", deserialize_with = "read_instances")]
     pub instances: Vec<InstanceView>,
+    /// The checks that apply to a whole member, for the members that have any. They are not serialised, because
+    /// the health of each instance includes them.
+    #[serde(skip)]
+    pub node_checks: BTreeMap<NodeId, Vec<CheckResult>>,
 }
 
 impl Catalog {
     /// Creates a catalog from sorted lists.
     pub fn new(members: Vec<MemberView>, instances: Vec<InstanceView>) -> Self {
-        Self { members, instances }
+        Self { members, instances, node_checks: BTreeMap::new() }
     }
 
     /// Returns the member with the given name.
@@ -218,6 +243,52 @@ pub struct InstanceBody {
     /// Whether the instance survives a restart of the node. The node must have a data directory.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub persist: bool,
+    /// Health checks. The instance has the worst of their results and of `health`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<CheckBody>,
+}
+
+/// A health check in a registration. It needs exactly one of `http`, `tcp` and `ttl_ms`. The node's setting
+/// `check_networks` must allow the address of an HTTP or TCP check.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct CheckBody {
+    /// Identifies the check on this node. Defaults to `service:ID:N` for the Nth check of the instance ID.
+    pub id: Option<String>,
+    /// An HTTP or HTTPS URL to request. Status 200 to 299 is up, 429 is degraded, and anything else is down.
+    pub http: Option<String>,
+    /// A host and port that must accept a connection.
+    pub tcp: Option<String>,
+    /// The time within which each heartbeat must follow the previous one, in milliseconds.
+    pub ttl_ms: Option<u64>,
+    /// The name to send as `Host` and to expect in the certificate. Defaults to the URL's host.
+    pub server_name: Option<String>,
+    /// Whether an HTTPS check accepts any certificate. Defaults to false.
+    pub skip_verify: Option<bool>,
+    /// Time between runs in milliseconds, at least 1000. Defaults to 10000.
+    pub interval_ms: Option<u64>,
+    /// Time limit of a run in milliseconds, at least 100. Defaults to 5000.
+    pub timeout_ms: Option<u64>,
+    /// Number of consecutive failures after which the check is down. Defaults to 1.
+    pub failures: Option<u32>,
+}
+
+/// Request body of `POST heartbeat`, which sets the result of a TTL check and restarts its TTL.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct HeartbeatBody {
+    /// The ID of the check.
+    pub check: String,
+    /// The health status.
+    #[cfg_attr(feature = "openapi", schema(schema_with = schema::health))]
+    pub health: Health,
+    /// Explanation of the health status, at most 256 bytes.
+    #[serde(default)]
+    pub reason: String,
 }
 
 /// Deserialises a health status. Null means the default, as for the other optional fields.
@@ -233,7 +304,8 @@ impl From<Service> for InstanceBody {
 
 impl From<InstanceBody> for Instance {
     fn from(body: InstanceBody) -> Self {
-        let InstanceBody { name, id, health, reason, address, port, tags, labels, ttl_ms, persist } = body;
+        let InstanceBody { name, id, health, reason, address, port, tags, labels, ttl_ms, persist, .. } =
+            body;
         let mut instance = Self::new(Service { name, health, reason, address, port, tags, ttl_ms });
         (instance.id, instance.labels, instance.persist) = (id.unwrap_or(instance.id), labels, persist);
         instance

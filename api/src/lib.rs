@@ -39,7 +39,9 @@ pub use http::{
 pub use incidents::{IncidentList, IncidentView};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use instances::NOT_CHECKED;
-pub use instances::{Catalog, InstanceBody, InstanceList, InstanceView, ReportedHealth};
+pub use instances::{
+    Catalog, CheckBody, HeartbeatBody, InstanceBody, InstanceList, InstanceView, ReportedHealth,
+};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use observe::{
     ArrivalView, Command, Gone, OBSERVE_SUBPROTOCOL, PastView, PeerQuery, QUERY_RECORDS_MAX, Reply, Request,

@@ -87,8 +87,8 @@ pub use base::{record, rng, sort};
 pub use engine::event::{self, Event, TraceEvent, TraceRecord};
 pub use engine::{Engine, ForgetError, Input, LeaveError, Output};
 pub use membership::{
-    Health, Instance, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status, Tags, TtlCheck,
-    Weights,
+    CheckResult, Health, Instance, InvalidMetadata, Member, MemberMap, Members, Metadata, Service, Status,
+    TaggedAddress, Tags, TtlCheck, Weights,
 };
 pub use state::hlc::Hlc;
 pub use state::text::Text;

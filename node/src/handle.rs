@@ -2,6 +2,7 @@
 //!
 //! The handle forwards each call to the driver task. The methods that write to the store are in `write`.
 
+use crate::checks::policy::CheckPolicy;
 use crate::history::saver::Rewritten;
 use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
 use crate::net::discovery;
@@ -18,7 +19,7 @@ use serde::de::DeserializeOwned;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 pub use crate::runtime::stopped::Stopped;
@@ -140,6 +141,9 @@ pub(crate) struct Inner {
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved: watch::Sender<Vec<String>>,
+    pub(crate) check_policy: CheckPolicy,
+    /// Wakes the task that runs the timers and checks of the service instances.
+    pub(crate) registry_changed: Notify,
     /// The listen address of the DNS server, once it has started.
     #[cfg(feature = "dns")]
     pub(crate) dns: std::sync::OnceLock<SocketAddr>,

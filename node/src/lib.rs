@@ -40,6 +40,8 @@ pub mod write;
 pub mod watch;
 pub mod history;
 pub mod services;
+#[doc(hidden)]
+pub mod checks;
 pub mod cluster;
 pub mod owners;
 #[cfg(feature = "consul")]
@@ -75,6 +77,7 @@ pub use runtime::disk;
 pub use tools::{maelstrom, manual, suggest};
 
 pub use builder::{LogControl, Node, NodeBuilder, StartError};
+pub use checks::policy::{CheckNetwork, InvalidCheckNetwork};
 pub use cluster::Updates;
 pub use handle::{ForgetNodeError, JoinError, LogError, NodeHandle, ReadError, Stopped, TuneError};
 pub use http::{HostName, InvalidOrigin, Origin};
@@ -96,6 +99,6 @@ pub use rumormill_api::{
 pub use rumormill_core::engine::SyncState;
 /// Types for tuning a node and publishing services.
 pub use rumormill_core::{
-    Duration, Health, Instance, InvalidMetadata, Kind, LimiterConfig, Mode, NodeId, Service, Status,
-    Strategy, TtlCheck, Tuning, Weights,
+    CheckResult, Duration, Health, Instance, InvalidMetadata, Kind, LimiterConfig, Mode, NodeId, Service,
+    Status, Strategy, TaggedAddress, TtlCheck, Tuning, Weights,
 };

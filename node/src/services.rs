@@ -3,12 +3,21 @@
 //! A node publishes its own tags and service instances, and can list those of the whole cluster. The caller decides
 //! how health affects its choice of a service instance.
 
+pub(crate) mod request;
+pub(crate) mod registry;
+pub(crate) mod check;
+mod entry;
+mod table;
+pub(crate) mod limits;
+pub(crate) mod runner;
+mod snapshot;
 pub(crate) mod saved;
 
 use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::disk::FlushError;
-use rumormill_core::{Engine, Health, Instance, Instant, InvalidMetadata, Service, Store, Tags};
+use registry::{Registration, Registry};
+use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service, Tags};
 
 /// An error from publishing a service or tags. Nothing was changed.
 #[non_exhaustive]
@@ -32,6 +41,9 @@ pub enum InstanceError {
     /// This node has no instance with this ID.
     #[error("this node has no instance '{0}'; send the request to the node on which it is registered")]
     Unknown(String),
+    /// This node has no TTL check with this ID.
+    #[error("unknown TTL check '{0}' on this node; register the service")]
+    UnknownCheck(String),
     /// The ID is [reserved](NodeHandle::reserve_services).
     #[error("'{0}' is declared in the node's configuration; change it there")]
     Declared(String),
@@ -107,9 +119,17 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the instance is invalid or exceeds a limit, if the disk write fails, or if the node has stopped.
     pub async fn register(&self, instance: Instance) -> Result<Registered, InstanceError> {
-        let new = instance.clone();
-        let replaced =
-            self.change_instance(&new.id, move |engine, _, now| engine.register(instance, now)).await?;
+        self.register_with_checks(instance.into()).await
+    }
+
+    pub(crate) async fn register_with_checks(
+        &self,
+        registration: Registration,
+    ) -> Result<Registered, InstanceError> {
+        let new = registration.instance.clone();
+        let replaced = self
+            .change_instance(&new.id, move |registry, _, now| registry.register(registration, now))
+            .await?;
         Ok(Registered::new(&new, replaced))
     }
 
@@ -118,7 +138,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the disk write fails or the node has stopped.
     pub async fn deregister(&self, id: &str) -> Result<bool, InstanceError> {
-        let removed = self.change_instance(id, |engine, id, now| Ok(engine.withdraw(id, now)));
+        let removed = self.change_instance(id, |registry, id, _| Ok(registry.deregister(id)));
         Ok(removed.await?.is_some())
     }
 
@@ -129,11 +149,29 @@ impl NodeHandle {
     /// Fails if there is no such instance, if the reason is invalid, or if the node has stopped.
     #[doc(alias = "heartbeat")]
     pub async fn set_health(&self, id: &str, health: Health, reason: &str) -> Result<(), InstanceError> {
-        let (id, reason) = (id.to_owned(), reason.to_owned());
-        self.call(move |driver| {
-            let now = driver.now();
-            let exists = driver.engine.set_health(&id, health, &reason, now)?;
+        let id = id.to_owned();
+        let reason = reason.to_owned();
+        self.change_registry(move |registry, now| {
+            let exists = registry.set_health(&id, health, &reason, now)?;
             if exists { Ok(()) } else { Err(InstanceError::Unknown(id)) }
+        })
+        .await?
+    }
+
+    /// Sets the result of a TTL check for a client, and restarts its TTL. This does not wait for the disk.
+    pub(crate) async fn heartbeat(
+        &self,
+        check_id: String,
+        health: Health,
+        output: String,
+    ) -> Result<(), InstanceError> {
+        let node = self.clone();
+        self.change_registry(move |registry, now| {
+            if let Some(id) = registry.owner(&check_id) {
+                node.check_unreserved(id)?;
+            }
+            let exists = registry.heartbeat(&check_id, health, &output, now)?;
+            if exists { Ok(()) } else { Err(InstanceError::UnknownCheck(check_id)) }
         })
         .await?
     }
@@ -145,8 +183,7 @@ impl NodeHandle {
     /// has stopped.
     pub async fn set_maintenance(&self, id: &str, reason: Option<&str>) -> Result<(), InstanceError> {
         let reason = reason.map(str::to_owned);
-        let changed = self
-            .change_instance(id, move |engine, id, now| engine.set_maintenance(id, reason.as_deref(), now));
+        let changed = self.change_instance(id, move |registry, id, _| registry.set_maintenance(id, reason));
         changed.await?.map(drop).ok_or_else(|| InstanceError::Unknown(id.to_owned()))
     }
 
@@ -156,7 +193,7 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn local_instance(&self, id: &str) -> Result<Option<Instance>, Stopped> {
         let id = id.to_owned();
-        self.call(move |driver| driver.engine.own_instance(&id).cloned()).await
+        self.call(move |driver| driver.registry.instance(&id)).await
     }
 
     /// Returns this node's instance whose [check](Instance::check) has the given ID.
@@ -165,8 +202,13 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn local_instance_by_check(&self, check_id: &str) -> Result<Option<Instance>, Stopped> {
         let check_id = check_id.to_owned();
-        let has_check = move |it: &&Instance| it.check.as_ref().is_some_and(|check| check.id == check_id);
-        self.call(move |driver| driver.engine.own_instances().find(has_check).cloned()).await
+        self.call(move |driver| {
+            let instance = driver.registry.instance(driver.registry.owner(&check_id)?)?;
+            let is_described = instance.check.as_ref().is_some_and(|check| check.id == check_id);
+            let is_listed = instance.checks.iter().any(|check| check.id == check_id);
+            (is_described || is_listed).then_some(instance)
+        })
+        .await
     }
 
     /// Returns this node's instances as they were registered, ordered by ID.
@@ -174,7 +216,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn local_instances(&self) -> Result<Vec<Instance>, Stopped> {
-        self.call(|driver| driver.engine.own_instances().cloned().collect()).await
+        self.call(|driver| driver.registry.instances().collect()).await
     }
 
     /// Checks that a request may change the instance with this ID. The other methods do not check this.
@@ -191,18 +233,42 @@ impl NodeHandle {
     async fn change_instance<T>(
         &self,
         id: &str,
-        change: impl FnOnce(&mut Engine<Store>, &str, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
+        change: impl FnOnce(&mut Registry, &str, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
     ) -> Result<Option<Instance>, InstanceError> {
         let id = id.to_owned();
-        let changed = self.call(move |driver| {
-            let (before, now) = (driver.engine.own_instance(&id).cloned(), driver.now());
-            change(&mut driver.engine, &id, now)?;
-            let is_saved = before.iter().chain(driver.engine.own_instance(&id)).any(|it| it.persist);
+        let changed = self.change_registry(move |registry, now| {
+            let before = registry.instance(&id);
+            change(registry, &id, now)?;
+            let is_saved = before.iter().chain(&registry.instance(&id)).any(|instance| instance.persist);
             Ok::<_, InvalidMetadata>((before, is_saved))
         });
         let (before, is_saved) = changed.await??;
-        match if is_saved { self.flush().await } else { Ok(()) } {
-            Ok(()) | Err(FlushError::NoDisk) => Ok(before),
+        if is_saved {
+            self.save_registry().await?;
+        }
+        Ok(before)
+    }
+
+    /// Applies a change to the registry and publishes it.
+    pub(crate) async fn change_registry<T: Send + 'static>(
+        &self,
+        change: impl FnOnce(&mut Registry, Instant) -> T + Send + 'static,
+    ) -> Result<T, Stopped> {
+        let node = self.clone();
+        self.call(move |driver| {
+            let now = driver.now();
+            let result = change(&mut driver.registry, now);
+            driver.registry.publish(&mut driver.engine, now);
+            node.0.registry_changed.notify_one();
+            result
+        })
+        .await
+    }
+
+    /// Waits until the registry is on disk, if the node has a data directory.
+    pub(crate) async fn save_registry(&self) -> Result<(), InstanceError> {
+        match self.flush().await {
+            Ok(()) | Err(FlushError::NoDisk) => Ok(()),
             Err(FlushError::Refused(why)) => Err(InstanceError::Disk(why)),
             Err(FlushError::Stopped(stopped)) => Err(stopped.into()),
         }
@@ -233,11 +299,9 @@ impl NodeHandle {
     /// Fails if the service is invalid, if the node already has the maximum number of instances, or if the
     /// node has stopped.
     pub async fn publish(&self, service: Service) -> Result<(), PublishError> {
-        self.call(move |driver| {
-            let now = driver.now();
-            driver.engine.publish(service, now)
-        })
-        .await??;
+        service.check()?;
+        self.change_registry(move |registry, now| registry.register(Instance::new(service).into(), now))
+            .await??;
         Ok(())
     }
 
@@ -266,10 +330,6 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn withdraw(&self, name: &str) -> Result<bool, Stopped> {
         let name = name.to_owned();
-        self.call(move |driver| {
-            let now = driver.now();
-            driver.engine.withdraw(&name, now)
-        })
-        .await
+        self.change_registry(move |registry, _| registry.deregister(&name)).await
     }
 }

@@ -27,6 +27,12 @@ pub enum Notice {
         /// The peer of `via` whose data has a different origin.
         peer: NodeId,
     },
+    /// The results of a member's [node checks](Engine::node_checks) have changed.
+    #[non_exhaustive]
+    NodeChecksChanged {
+        /// The member.
+        node: NodeId,
+    },
     /// A wait for acknowledgements has ended, or needs the driver to query a peer.
     Ack(AckEvent),
 }

@@ -1,9 +1,10 @@
 //! Publishes this node's tags and service instances, and reports the instances of all members. An instance is
 //! down if its node is. This follows Riak Core's node watcher.
 
-use super::Engine;
+use super::{Engine, Notice};
 use crate::engine::event::Event;
 use crate::id::NodeId;
+use crate::membership::CheckResult;
 use crate::membership::instance::Instance;
 use crate::membership::instance_list::{InstanceList, is_listed};
 use crate::membership::member::{Member, Status};
@@ -14,6 +15,7 @@ use crate::state::State;
 use crate::time::Instant;
 use alloc::borrow::ToOwned;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 /// A member's status and its instances, sorted by ID.
 type Offer<'a> = (Status, &'a [Arc<Instance>]);
@@ -76,6 +78,30 @@ impl<S: State> Engine<S> {
         was_there
     }
 
+    /// Replaces all of this node's instances, and the results of the checks that apply to the whole node, in one
+    /// update. This is for a driver that runs health checks: the engine starts no timers for these instances.
+    pub fn replace_instances(
+        &mut self,
+        instances: Vec<Arc<Instance>>,
+        node_checks: Vec<CheckResult>,
+        now: Instant,
+    ) -> Result<(), InvalidMetadata> {
+        self.tick(now);
+        let mut by_id = Map::new();
+        for instance in instances {
+            by_id.insert(instance.id.clone(), instance);
+        }
+        if self.membership.metadata.replace(by_id, node_checks)? {
+            self.broadcast_metadata();
+        }
+        Ok(())
+    }
+
+    /// Returns the results of the checks that apply to a whole member. The health of its instances includes them.
+    pub fn node_checks(&self, member: &Member) -> &[CheckResult] {
+        self.instances.get(member).map_or(&[], |list| &list.node_checks)
+    }
+
     /// Replaces this node's tags.
     pub fn set_tags(&mut self, tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
@@ -122,7 +148,8 @@ impl<S: State> Engine<S> {
         if is_listed(metadata.version) {
             let empty = InstanceList::default();
             let list = self.instances.get(&own).filter(|list| list.version != 0).unwrap_or(&empty);
-            let patch = list.diff(&id, &metadata, self.membership.metadata.instances());
+            let mut patch = list.diff(&id, &metadata, self.membership.metadata.instances());
+            patch.node_checks = self.membership.metadata.node_checks().to_vec();
             let list = list.patched(&patch).expect("this node's instances are within the limits");
             patchable.insert(id.clone(), patch.since);
             self.store_list(&own, list);
@@ -134,6 +161,9 @@ impl<S: State> Engine<S> {
 
     /// Stores a newer list of a member, and emits an event for each instance that changed.
     pub(super) fn store_list(&mut self, member: &Member, list: InstanceList) {
+        if self.node_checks(member) != list.node_checks {
+            self.notify(Notice::NodeChecksChanged { node: member.id.clone() });
+        }
         let old = self.instances.instances(member);
         self.instances.insert(member, list);
         let new = self.instances.instances(member);

@@ -1,5 +1,6 @@
 //! A service instance: a [`Service`] with an ID, so that one member can offer a service several times.
 
+use super::check::{self, CheckResult, RESULTS_BYTES_MAX};
 use super::member::Status;
 use super::metadata::{self, Health, InvalidMetadata, Service, TEXT_BYTES_MAX, TTL_MS_MAX, Tags};
 use crate::base::record;
@@ -32,6 +33,9 @@ pub const TAG_NAME_BYTES_MAX: usize = 128;
 /// Maximum length of the value of an instance's tag, in bytes.
 pub const TAG_VALUE_BYTES_MAX: usize = 512;
 
+/// Maximum number of tagged addresses of one instance.
+const TAGGED_ADDRESSES_MAX: usize = 64;
+
 /// Size charged for each label and tag in addition to its text, so that empty ones also count.
 const ITEM_BYTES: usize = 16;
 
@@ -56,6 +60,32 @@ pub struct Instance {
     pub maintenance: Option<String>,
     /// Whether a node with a data directory registers the instance again after a restart.
     pub persist: bool,
+    /// The results that the health in `service` combines. Empty if the other fields describe the only result. A
+    /// node fills this in, and ignores it in a registration.
+    pub checks: Vec<CheckResult>,
+    /// Additional addresses, such as the one for clients in another network.
+    pub tagged_addresses: Vec<TaggedAddress>,
+    /// Consul's `EnableTagOverride`. It is stored for Consul's clients, and has no effect.
+    pub tag_override: bool,
+}
+
+/// An additional address of an instance.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaggedAddress {
+    /// The purpose of the address, such as `wan`.
+    pub tag: String,
+    /// The address, in a form that the instance's clients define.
+    pub address: String,
+    /// The port, or 0 if there is none.
+    pub port: u16,
+}
+
+impl TaggedAddress {
+    /// Creates a tagged address.
+    pub fn new(tag: &str, address: &str, port: u16) -> Self {
+        Self { tag: tag.to_owned(), address: address.to_owned(), port }
+    }
 }
 
 /// The share of requests that an instance should receive, relative to other instances.
@@ -121,7 +151,18 @@ impl Instance {
     /// Creates an instance whose ID is the name of the service.
     pub fn new(service: Service) -> Self {
         let id = service.name.clone();
-        Self { id, service, labels: None, weights: None, check: None, maintenance: None, persist: false }
+        Self {
+            id,
+            service,
+            labels: None,
+            weights: None,
+            check: None,
+            maintenance: None,
+            persist: false,
+            checks: Vec::new(),
+            tagged_addresses: Vec::new(),
+            tag_override: false,
+        }
     }
 
     /// Returns this instance with the given ID.
@@ -150,7 +191,19 @@ impl Instance {
         }
         self.check.as_ref().map_or(Ok(()), TtlCheck::check)?;
         metadata::check_text("a maintenance reason", self.maintenance.as_deref().unwrap_or_default())?;
-        if self.bytes() > INSTANCE_BYTES_MAX { Err(InvalidMetadata::InstanceTooLarge) } else { Ok(()) }
+        check::check_results(&self.checks)?;
+        if self.tagged_addresses.len() > TAGGED_ADDRESSES_MAX {
+            return Err(InvalidMetadata::Limit { what: "tagged addresses", max: TAGGED_ADDRESSES_MAX });
+        }
+        for tagged in &self.tagged_addresses {
+            metadata::check_text("the tag of an address", &tagged.tag)?;
+            metadata::check_text("a tagged address", &tagged.address)?;
+        }
+        if self.definition_bytes() > INSTANCE_BYTES_MAX {
+            Err(InvalidMetadata::InstanceTooLarge)
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the reason why the instance counts as down regardless of its own health, if there is one.
@@ -177,25 +230,60 @@ impl Instance {
 
     /// Returns `true` if a [`Service`] in the member record can represent the instance completely.
     pub(crate) fn is_plain(&self) -> bool {
-        let Self { id, service, labels: None, weights: None, check: None, maintenance: None, persist: false } =
-            self
+        let Self {
+            id,
+            service,
+            labels: None,
+            weights: None,
+            check: None,
+            maintenance: None,
+            persist: false,
+            checks,
+            tagged_addresses,
+            tag_override: false,
+        } = self
         else {
             return false;
         };
-        *id == service.name && service.check().is_ok()
+        *id == service.name && checks.is_empty() && tagged_addresses.is_empty() && service.check().is_ok()
+    }
+
+    /// Returns the size including the results of checks.
+    pub(crate) fn bytes(&self) -> usize {
+        self.definition_bytes() + check::bytes_of(&self.checks)
     }
 
     /// Returns the size that counts towards the limits. Both reasons count with their maximum length, so that
-    /// a change of health never exceeds a limit.
-    pub(crate) fn bytes(&self) -> usize {
+    /// a change of health never exceeds a limit. The results of checks have a separate limit.
+    #[doc(hidden)]
+    pub fn definition_bytes(&self) -> usize {
         let Service { name, address, tags, .. } = &self.service;
         let labels = self.labels.iter().flatten().map(|label| ITEM_BYTES + label.len());
         let tags = tags.iter().map(|(name, value)| ITEM_BYTES + name.len() + value.len());
         let check =
             self.check.as_ref().map_or(0, |check| check.id.len() + check.name.len() + check.notes.len());
         let texts = self.id.len() + name.len() + address.as_ref().map_or(0, String::len) + check;
-        2 * TEXT_BYTES_MAX + texts + labels.chain(tags).sum::<usize>()
+        let addresses =
+            self.tagged_addresses.iter().map(|tagged| ITEM_BYTES + tagged.tag.len() + tagged.address.len());
+        2 * TEXT_BYTES_MAX + texts + labels.chain(tags).chain(addresses).sum::<usize>()
     }
+}
+
+/// Checks the limits that apply to all instances of a member together.
+pub(super) fn check_totals<'a>(instances: impl Iterator<Item = &'a Instance>) -> Result<(), InvalidMetadata> {
+    let mut bytes = 0;
+    let mut result_bytes = 0;
+    for (position, instance) in instances.enumerate() {
+        bytes += instance.definition_bytes();
+        result_bytes += check::bytes_of(&instance.checks);
+        if position >= INSTANCES_MAX || bytes > INSTANCES_BYTES_MAX {
+            return Err(InvalidMetadata::TooManyInstances);
+        }
+    }
+    if result_bytes > RESULTS_BYTES_MAX {
+        return Err(InvalidMetadata::Limit { what: "bytes of check results", max: RESULTS_BYTES_MAX });
+    }
+    Ok(())
 }
 
 impl From<Service> for Instance {
@@ -222,6 +310,11 @@ struct Encoded {
     check: Option<record::Record<TtlCheck>>,
     maintenance: Option<String>,
     persist: bool,
+    #[serde(serialize_with = "record::list::serialize", deserialize_with = "check::read_results")]
+    checks: Vec<CheckResult>,
+    #[serde(deserialize_with = "record::bounded::<TAGGED_ADDRESSES_MAX, _, _>")]
+    tagged_addresses: Vec<TaggedAddress>,
+    tag_override: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -233,7 +326,7 @@ fn read_tags<'de, D: Deserializer<'de>>(d: D) -> Result<Tags, D::Error> {
 
 impl From<Instance> for Encoded {
     fn from(instance: Instance) -> Self {
-        let Instance { id, service, labels, weights, check, maintenance, persist } = instance;
+        let Instance { id, service, labels, weights, check, maintenance, persist, .. } = instance;
         let Service { name, health, reason, address, port, tags, ttl_ms } = service;
         let (labels, check) = (labels.map(Labels), check.map(record::Record));
         Self {
@@ -250,6 +343,9 @@ impl From<Instance> for Encoded {
             check,
             maintenance,
             persist,
+            checks: instance.checks,
+            tagged_addresses: instance.tagged_addresses,
+            tag_override: instance.tag_override,
         }
     }
 }
@@ -267,6 +363,9 @@ impl TryFrom<Encoded> for Instance {
             check: encoded.check.map(|check| check.0),
             maintenance: encoded.maintenance,
             persist: encoded.persist,
+            checks: encoded.checks,
+            tagged_addresses: encoded.tagged_addresses,
+            tag_override: encoded.tag_override,
         };
         instance.check().map(|()| instance)
     }

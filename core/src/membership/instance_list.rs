@@ -5,7 +5,8 @@
 //! lists, and has a [marked](is_listed) version. Only the member writes its list, so versions are totally
 //! ordered.
 
-use super::instance::{INSTANCES_BYTES_MAX, INSTANCES_MAX, Instance};
+use super::check::{self, CheckResult, RESULTS_BYTES_MAX};
+use super::instance::{INSTANCES_BYTES_MAX, Instance, check_totals};
 use super::member::Status;
 use super::metadata::{self, Health, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Service, Tags};
 use crate::base::record::{self, Record};
@@ -28,7 +29,8 @@ const MARKED_STEP: u64 = 1 << 12;
 const REMOVED_MAX: usize = 64;
 
 /// Maximum [size](Patch::bytes) of the changes in a patch.
-pub(crate) const PATCH_BYTES_MAX: usize = INSTANCES_BYTES_MAX + REMOVED_MAX * CHANGE_BYTES;
+pub(crate) const PATCH_BYTES_MAX: usize =
+    INSTANCES_BYTES_MAX + RESULTS_BYTES_MAX + REMOVED_MAX * CHANGE_BYTES;
 
 /// Size charged for a change that contains only an ID and a reason.
 const CHANGE_BYTES: usize = 2 * metadata::TEXT_BYTES_MAX;
@@ -94,6 +96,8 @@ pub(crate) struct InstanceList {
     floor: u64,
     tags: Arc<Tags>,
     tags_version: u64,
+    /// The results of the checks that apply to the whole member.
+    pub(crate) node_checks: Vec<CheckResult>,
     entries: Map<String, Entry>,
     /// The IDs that were removed after `floor`, each with the version that removed it, oldest first.
     removed: Vec<(u64, String)>,
@@ -123,6 +127,10 @@ pub(crate) struct Patch {
     /// The member's tags, if they have changed.
     #[serde(default)]
     tags: Option<MemberTags>,
+    /// The results of the checks that apply to the whole member. Every patch has all of them, so that none stays
+    /// outdated after version 0.2.0 has relayed a patch without this field.
+    #[serde(default, serialize_with = "record::list::serialize", deserialize_with = "check::read_results")]
+    pub(crate) node_checks: Vec<CheckResult>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -158,7 +166,10 @@ impl Patch {
     /// Returns the size that counts towards the limits of a frame.
     pub(crate) fn bytes(&self) -> usize {
         let tags = self.tags.as_ref().map_or(0, |tags| metadata::bytes_of(&tags.0) + 64 * tags.0.len());
-        CHANGE_BYTES + tags + self.changes.iter().map(Change::bytes).sum::<usize>()
+        CHANGE_BYTES
+            + tags
+            + check::bytes_of(&self.node_checks)
+            + self.changes.iter().map(Change::bytes).sum::<usize>()
     }
 }
 
@@ -190,6 +201,7 @@ impl InstanceList {
             checksum: checksum(instances.values()),
             changes: removed.map(|old| Change::Remove(old.id.clone())).chain(changed).collect(),
             tags: (next.tags != self.tags).then(|| MemberTags((*next.tags).clone())),
+            node_checks: self.node_checks.clone(),
         }
     }
 
@@ -214,6 +226,7 @@ impl InstanceList {
             checksum: checksum(self.instances()),
             changes: removed.map(|(_, id)| Change::Remove(id.clone())).chain(changed).collect(),
             tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
+            node_checks: self.node_checks.clone(),
         }
     }
 
@@ -251,9 +264,10 @@ impl InstanceList {
         if let Some(MemberTags(tags)) = &patch.tags {
             (next.tags, next.tags_version) = (Arc::new(tags.clone()), version);
         }
+        next.node_checks.clone_from(&patch.node_checks);
         let is_valid = checksum(next.instances()) == patch.checksum
-            && next.entries.len() <= INSTANCES_MAX
-            && next.instances().map(|instance| instance.bytes()).sum::<usize>() <= INSTANCES_BYTES_MAX
+            && check_totals(next.instances().map(Arc::as_ref)).is_ok()
+            && check::check_results(&next.node_checks).is_ok()
             && Metadata { tags: next.tags.clone(), ..Metadata::default() }.check().is_ok();
         is_valid.then_some(next)
     }

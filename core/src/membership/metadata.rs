@@ -130,8 +130,8 @@ pub enum InvalidMetadata {
     /// The ID of a check is empty, is too long or contains control characters.
     #[error("a check ID must be 1 to {} bytes without control characters", 2 * TEXT_BYTES_MAX)]
     CheckId,
-    /// Another instance of this member has a check with the same ID.
-    #[error("another instance on this node has a check with this ID; choose a different check ID")]
+    /// Another check of this member has the same ID.
+    #[error("another check on this node has this ID; choose a different check ID")]
     DuplicateCheck,
     /// The time after which an instance that is down is deregistered is zero or exceeds [`TTL_MS_MAX`].
     #[error("the time until deregistration must be between 1 ms and 30 days")]
@@ -148,6 +148,14 @@ pub enum InvalidMetadata {
     /// The node has no address, and the instance needs more than a [`Service`] can represent.
     #[error("a node without an address can publish only plain services, without an ID, labels or a check")]
     ClientInstance,
+    /// A limit on checks or tagged addresses would be exceeded.
+    #[error("too many {what}: the limit is {max}; remove some first")]
+    Limit {
+        /// The items that are limited.
+        what: &'static str,
+        /// Their maximum number.
+        max: usize,
+    },
 }
 
 /// A service that a member offers.

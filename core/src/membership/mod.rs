@@ -5,6 +5,7 @@
 mod absent;
 mod inactive;
 pub mod instance;
+mod check;
 pub(crate) mod instance_list;
 mod death_reports;
 pub(crate) mod detector;
@@ -21,9 +22,10 @@ mod refutation;
 mod suspicion;
 
 pub(crate) use absent::DIAL_INTERVAL;
+pub use check::CheckResult;
 pub(crate) use death_reports::Verdict;
 pub(crate) use inactive::Due;
-pub use instance::{Instance, TtlCheck, Weights};
+pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
 pub use member::{Member, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};

@@ -1,6 +1,7 @@
 //! This node's own tags and instances, their timers, and the metadata that it publishes for them.
 
-use super::instance::{INSTANCES_BYTES_MAX, INSTANCES_MAX, Instance};
+use super::check::{CheckResult, check_results};
+use super::instance::{Instance, check_totals};
 use super::instance_list::{self, Instances};
 use super::metadata::{Health, InvalidMetadata, METADATA_BYTES_MAX, Metadata, SERVICES_MAX, Tags};
 use crate::id::Generation;
@@ -17,6 +18,7 @@ pub(crate) struct OwnMetadata {
     version: u64,
     tags: Arc<Tags>,
     instances: Instances,
+    node_checks: Vec<CheckResult>,
     /// When the health of each instance with a TTL expires.
     expiries: Map<String, Instant>,
     /// When each instance whose health is down is deregistered, if its check requests that.
@@ -38,6 +40,39 @@ impl OwnMetadata {
 
     pub(crate) fn instance(&self, id: &str) -> Option<&Instance> {
         self.instances.get(&id.to_owned()).map(|instance| &**instance)
+    }
+
+    pub(crate) fn node_checks(&self) -> &[CheckResult] {
+        &self.node_checks
+    }
+
+    /// Replaces all instances and node checks, and cancels all timers. Returns `true` if anything changed.
+    pub(crate) fn replace(
+        &mut self,
+        instances: Instances,
+        node_checks: Vec<CheckResult>,
+    ) -> Result<bool, InvalidMetadata> {
+        let mut is_change = instances.len() != self.instances.len() || node_checks != self.node_checks;
+        for instance in instances.values() {
+            if self.instances.get(&instance.id) != Some(instance) {
+                instance.check()?;
+                is_change = true;
+            }
+        }
+        check_totals(instances.values().map(Arc::as_ref))?;
+        check_results(&node_checks)?;
+        if !self.may_list {
+            check_record(&self.tags, instances.values().map(Arc::as_ref))?;
+            if !node_checks.is_empty() {
+                return Err(InvalidMetadata::ClientInstance);
+            }
+        }
+        self.is_listed |= !node_checks.is_empty();
+        self.instances = instances;
+        self.node_checks = node_checks;
+        self.expiries = Map::new();
+        self.removals = Map::new();
+        Ok(is_change)
     }
 
     /// Replaces the tags. Returns `true` if they changed.
@@ -136,11 +171,7 @@ impl OwnMetadata {
         {
             return Err(InvalidMetadata::DuplicateCheck);
         }
-        let bytes: usize = others().chain([instance]).map(Instance::bytes).sum();
-        if others().count() >= INSTANCES_MAX || bytes > INSTANCES_BYTES_MAX {
-            return Err(InvalidMetadata::TooManyInstances);
-        }
-        Ok(())
+        check_totals(others().chain([instance]))
     }
 
     fn store(&mut self, instance: Instance, now: Instant) {

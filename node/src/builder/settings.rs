@@ -1,5 +1,6 @@
 //! The settings of a node, and their defaults.
 
+use crate::checks::policy::CheckNetwork;
 use crate::net::discovery::Lookup;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
@@ -73,6 +74,7 @@ pub struct NodeBuilder {
     pub(super) ack_limit: AckLimit,
     pub(super) origins: Vec<String>,
     pub(super) hosts: Vec<String>,
+    pub(super) check_networks: Vec<CheckNetwork>,
     pub(super) page: Option<PathBuf>,
     pub(super) data_dir: Option<PathBuf>,
     pub(crate) pace: Pace,
@@ -118,6 +120,15 @@ impl NodeBuilder {
     #[must_use]
     pub fn listen(mut self, listen: impl Into<String>) -> Self {
         self.listen = Some(listen.into());
+        self
+    }
+
+    /// Lets clients register HTTP and TCP health checks that connect to these addresses. Can be called repeatedly.
+    ///
+    /// By default such checks are rejected. Link-local, multicast and unspecified addresses are always refused.
+    #[must_use]
+    pub fn check_network(mut self, network: CheckNetwork) -> Self {
+        self.check_networks.push(network);
         self
     }
 

@@ -7,6 +7,7 @@ use super::settings::{
     DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, HISTORY_BYTES_MAX, HISTORY_RETENTION, NodeBuilder,
     STORE_BYTES_MAX,
 };
+use crate::checks::policy::CheckPolicy;
 #[cfg(feature = "consul")]
 use crate::consul::ConsulServer;
 use crate::handle::{Inner, NodeHandle};
@@ -17,11 +18,13 @@ use crate::http::{self, Access, Authenticator, HostName, KeySource, Origin, Page
 use crate::net::address::{GOSSIP_PATH, check_reach, is_link_local, join_address};
 use crate::net::discovery;
 use crate::observability::events::Events;
-use crate::os::cgroup;
+use crate::os::{cgroup, rlimit};
 use crate::runtime::capacity::Capacity;
 use crate::runtime::clock::{Clock, first_writer};
 use crate::runtime::disk::CommitTask;
 use crate::runtime::driver::Driver;
+use crate::services::saved::SavedInstances;
+use crate::services::{self, limits};
 use crate::trust::{Certificate, CertificateError, Proofs, recall_revoked};
 use axum::Extension;
 use prometheus::Registry;
@@ -126,6 +129,7 @@ impl NodeBuilder {
             Some(folder) => open_disk(folder, cluster, writer, is_named).await?,
             None => (Store::new(writer.node, writer.generation), Vec::new(), None),
         };
+        let (saved, registry) = disk.as_ref().map(|disk| open_instances(disk, &clock)).transpose()?.unzip();
         let history_bytes_max = self.history_bytes_max.unwrap_or_else(default_history_bytes_max);
         let history_settings = history::state::Settings {
             bytes_max: usize::try_from(history_bytes_max).unwrap_or(usize::MAX),
@@ -177,6 +181,9 @@ impl NodeBuilder {
         (driver.proofs, driver.protection) = (proofs.clone(), protection);
         driver.capacity = capacity;
         driver.history = history;
+        driver.registry = registry.unwrap_or_default();
+        driver.registry.network_checks_max = limits::network_checks_max(rlimit::limit());
+        driver.registry.publish(&mut driver.engine, clock.now());
         driver.after_outputs = |driver| {
             driver.capacity.log_changes(driver.engine.id(), driver.engine.state());
             if let Some(history) = &driver.history
@@ -188,7 +195,7 @@ impl NodeBuilder {
         if protection == Protection::None {
             warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
-        let disk = disk.map(|disk| CommitTask::new(id.clone(), disk, self.pace));
+        let disk = disk.zip(saved).map(|(disk, saved)| CommitTask::new(id.clone(), disk, saved, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
         let (ending, watch) = (driver.ending.subscribe(), driver.listener.disk.clone());
         let queries = driver.acks.queries();
@@ -217,10 +224,13 @@ impl NodeBuilder {
             history_rewrites,
             log,
             reserved: Default::default(),
+            check_policy: CheckPolicy(self.check_networks),
+            registry_changed: Default::default(),
             #[cfg(feature = "dns")]
             dns: Default::default(),
         });
         tokio::spawn(crate::acks::query_released_peers(handle.clone(), queries));
+        tokio::spawn(services::runner::run(handle.clone()));
         let stopping = |node: NodeHandle| async move { node.stopping().await };
         if let Some((certificate, proofs)) = certificate {
             tokio::spawn(certificate.follow(handle.id().clone(), proofs, stopping(handle.clone())));
@@ -273,6 +283,14 @@ async fn open_disk(
         error!(target: LOG_TARGET, folder = %folder.display(), "the state file is damaged; starting with an empty store: {damaged}");
     }
     Ok((store, contacts, Some(disk)))
+}
+
+fn open_instances(
+    disk: &Disk<Folder>,
+    clock: &Clock,
+) -> Result<(SavedInstances, services::registry::Registry), StartError> {
+    SavedInstances::open(disk.directory(), clock.now())
+        .map_err(|error| StartError::Disk { folder: disk.directory().to_owned(), source: error.into() })
 }
 
 fn default_history_bytes_max() -> u64 {

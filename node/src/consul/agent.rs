@@ -3,36 +3,127 @@
 use super::context::Context;
 use super::error::Error;
 use super::objects::{Cluster, Filter, Instance, Node};
+use super::params::Params;
 use super::route::AgentView;
+use super::unsupported;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::convert::VERSION;
-use axum::http::Uri;
-use rumormill_core::{Address, Status};
+use axum::Json;
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use rumormill_api::{Catalog, InstanceView};
+use rumormill_core::{Address, CheckResult, Status};
 use serde_json::{Value, json};
 
-/// The version of Consul whose API the adapter follows. Clients use it to select features.
-const CONSUL_VERSION: &str = "1.7.3";
+/// The version of Consul that the adapter reports. Nomad places no service on an older one.
+const CONSUL_VERSION: &str = "1.8.0";
 
-pub(super) async fn read(context: &Context, view: &AgentView) -> Result<Value, Error> {
-    let (catalog, filter) = (context.catalog().await?, Filter::default());
-    let (cluster, own) = (Cluster::new(context, &catalog, &filter), context.node.id());
-    let mut members = catalog.members.iter().filter_map(|member| Node::new(context, member));
-    Ok(match view {
-        AgentView::Node => describe(context, &members.find(|node| node.member().is_self).ok_or(Stopped)?),
-        AgentView::Members => members.map(|node| member(context, &node)).collect(),
-        AgentView::Services => cluster.services_on(own.as_str()),
-        AgentView::Service(id) => {
-            let instance = cluster.instances(|view| view.node == *own && view.id == *id).pop();
-            instance
-                .ok_or_else(|| Error::not_found(format!("unknown service ID '{id}' on this node")))?
-                .service()
+pub(super) async fn read(
+    context: &Context,
+    view: &AgentView,
+    params: &Params,
+    headers: &HeaderMap,
+) -> Result<Response, Error> {
+    let catalog = local_catalog(context, view).await?;
+    let filter = Filter::default();
+    let cluster = Cluster::new(context, &catalog, &filter);
+    let own = cluster.node(context.node.id().as_str()).ok_or(Stopped)?;
+    let instances = cluster.instances(|_| true);
+    let body = match view {
+        AgentView::Node => describe(context, &own),
+        AgentView::Members => {
+            let nodes = catalog.members.iter().filter_map(|member| Node::new(context, member));
+            nodes.map(|node| member(context, &node)).collect()
         }
+        AgentView::Services => cluster.services_on(context.node.id().as_str()),
         AgentView::Checks => {
-            let instances = cluster.instances(|view| view.node == *own);
-            let checks = instances.iter().flat_map(Instance::checks);
+            let checks = instances.iter().flat_map(Instance::checks).chain(own.registered_checks());
             checks.map(|check| (check["CheckID"].as_str().unwrap_or_default().to_owned(), check)).collect()
         }
-    })
+        AgentView::Service(id) => {
+            let unknown = || Error::not_found(format!("unknown service ID '{id}' on this node"));
+            return service(instances.first().ok_or_else(unknown)?, params);
+        }
+        AgentView::HealthById(_) | AgentView::HealthByName(_) => {
+            let accepts_text = headers
+                .get(header::ACCEPT)
+                .is_some_and(|accept| accept.as_bytes().starts_with(b"text/plain"));
+            let is_text = params.get("format").map_or(accepts_text, |format| format == "text");
+            return Ok(health(view, &instances, is_text));
+        }
+    };
+    Ok(Json(body).into_response())
+}
+
+/// Returns all members, and those instances of this node that `view` needs. Unlike in the replicated catalog, the
+/// output of their checks is not delayed.
+async fn local_catalog(context: &Context, view: &AgentView) -> Result<Catalog, Error> {
+    let members = context.catalog().await?.members.clone();
+    let view = view.clone();
+    let catalog = context.node.call(move |driver| {
+        let registry = &driver.registry;
+        let instances: Vec<_> = match &view {
+            AgentView::Node | AgentView::Members => Vec::new(),
+            AgentView::Services | AgentView::Checks => registry.instances().collect(),
+            AgentView::Service(id) | AgentView::HealthById(id) => registry.instance(id).into_iter().collect(),
+            AgentView::HealthByName(name) => {
+                registry.instances().filter(|instance| instance.service.name == *name).collect()
+            }
+        };
+        let own = driver.engine.members().member(driver.engine.id())?;
+        let views = instances.iter().map(|instance| InstanceView::new(own, instance));
+        let mut catalog = Catalog::new(members, views.collect());
+        catalog.node_checks.insert(own.id.clone(), registry.node_checks());
+        Some(catalog)
+    });
+    Ok(catalog.await?.ok_or(Stopped)?)
+}
+
+/// Responds to `agent/service/ID`. A watch sends the hash back, receives the rejection and backs off. Without a
+/// hash, it would poll without a pause.
+fn service(instance: &Instance<'_>, params: &Params) -> Result<Response, Error> {
+    let service = instance.service();
+    let hash = service["ModifyIndex"].to_string();
+    if params.get("hash") == Some(&hash) {
+        return Err(unsupported::content_hash());
+    }
+    Ok(([("x-consul-contenthash", hash)], Json(service)).into_response())
+}
+
+/// Responds to `agent/health/service`, whose HTTP status tells a load balancer the worst health of the instances.
+fn health(view: &AgentView, instances: &[Instance<'_>], is_text: bool) -> Response {
+    let mut all_checks = Vec::new();
+    let mut entries = Vec::new();
+    for instance in instances {
+        let checks = [instance.checks(), instance.node.registered_checks()].concat();
+        entries.push(json!({ "AggregatedStatus": aggregate(&checks), "Service": instance.service(), "Checks": checks }));
+        all_checks.extend(checks);
+    }
+    let aggregated = aggregate(&all_checks);
+    let status = match aggregated {
+        _ if instances.is_empty() => StatusCode::NOT_FOUND,
+        "passing" => StatusCode::OK,
+        "warning" => StatusCode::TOO_MANY_REQUESTS,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    if is_text {
+        return (status, aggregated).into_response();
+    }
+    let body = match view {
+        AgentView::HealthById(_) => entries
+            .pop()
+            .unwrap_or_else(|| json!({ "AggregatedStatus": aggregated, "Service": null, "Checks": null })),
+        _ => entries.into(),
+    };
+    (status, Json(body)).into_response()
+}
+
+fn aggregate(checks: &[Value]) -> &'static str {
+    if checks.iter().any(|check| check["Type"] == CheckResult::MAINTENANCE) {
+        return "maintenance";
+    }
+    let occurs = |status: &&str| checks.iter().any(|check| check["Status"] == *status);
+    ["critical", "warning", "passing"].into_iter().find(occurs).unwrap_or("critical")
 }
 
 /// Returns this node's address once it is ready. Clients request the leader to find out whether the store is usable.

@@ -31,7 +31,7 @@ pub(super) fn service(cluster: &Cluster<'_>, name: &str) -> Value {
 
 fn flatten(instance: &Instance<'_>) -> Value {
     let (node, service) = (instance.node.json(), instance.service());
-    let flat = json!({
+    let mut flat = json!({
         "ID": node["ID"],
         "Node": node["Node"],
         "Address": node["Address"],
@@ -47,5 +47,8 @@ fn flatten(instance: &Instance<'_>) -> Value {
         "ServiceWeights": service["Weights"],
         "ServiceEnableTagOverride": service["EnableTagOverride"],
     });
+    if let Some(addresses) = service.get("TaggedAddresses") {
+        flat["ServiceTaggedAddresses"] = addresses.clone();
+    }
     with_indexes(flat, &Value::Null)
 }

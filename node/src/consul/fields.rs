@@ -8,24 +8,56 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub(super) struct Fields(BTreeMap<String, Value>);
+/// Maximum length of notes and check output in bytes. Longer text is cut, so that it cannot make a heartbeat fail.
+const NOTE_BYTES_MAX: usize = 256;
+
+pub(super) struct Fields {
+    /// The values other than `null`, by folded name.
+    values: BTreeMap<String, Value>,
+    /// All names as they were sent.
+    names: Vec<String>,
+}
 
 impl Fields {
     pub(super) fn parse(body: &[u8]) -> Result<Self, Error> {
         let object = serde_json::from_slice(body);
-        object
-            .map(Self::new)
-            .map_err(|error| Error::invalid(format!("the body must be a JSON object: {error}")))
+        Self::new(object.map_err(|error| Error::invalid(format!("the body must be a JSON object: {error}")))?)
     }
 
-    pub(super) fn new(object: Map<String, Value>) -> Self {
-        let present = object.into_iter().filter(|(_, value)| !value.is_null());
-        Self(present.map(|(name, value)| (fold(&name), value)).collect())
+    /// Fails if two spellings of a name have different values, because one of them would be lost.
+    pub(super) fn new(object: Map<String, Value>) -> Result<Self, Error> {
+        let names = object.keys().cloned().collect();
+        let mut values = BTreeMap::new();
+        for (name, value) in object.into_iter().filter(|(_, value)| !value.is_null()) {
+            let known = values.entry(fold(&name)).or_insert(Value::Null);
+            if is_zero(known) {
+                *known = value;
+            } else if *known != value && !is_zero(&value) {
+                return Err(Error::invalid(format!("the field {name} appears in two spellings; remove one")));
+            }
+        }
+        Ok(Self { values, names })
+    }
+
+    /// Rejects the fields that are not in `known`. `place` describes the object.
+    pub(super) fn check_names(&self, place: &str, known: &[&str]) -> Result<(), Error> {
+        let known: Vec<String> = known.iter().map(|name| fold(name)).collect();
+        match self.names.iter().find(|name| !known.contains(&fold(name))) {
+            Some(name) => {
+                Err(Error::invalid(format!("unknown field '{}' in {place}; check its spelling", note(name))))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the fields of a nested object, which are empty if it is absent.
+    pub(super) fn object(&self, name: &str) -> Result<Self, Error> {
+        Self::new(self.get(name)?)
     }
 
     /// Returns a field, or the default value of its type if it is absent.
     pub(super) fn get<T: DeserializeOwned + Default>(&self, name: &str) -> Result<T, Error> {
-        let Some(value) = self.0.get(&fold(name)) else { return Ok(T::default()) };
+        let Some(value) = self.values.get(&fold(name)) else { return Ok(T::default()) };
         T::deserialize(value).map_err(|error| Error::invalid(format!("invalid field {name}: {error}")))
     }
 
@@ -36,7 +68,7 @@ impl Fields {
 
     /// Returns a duration that is given as a string or in nanoseconds, or `None` if it is absent or zero.
     pub(super) fn duration(&self, name: &str) -> Result<Option<Duration>, Error> {
-        let duration = match self.0.get(&fold(name)) {
+        let duration = match self.values.get(&fold(name)) {
             Some(Value::String(text)) if text.is_empty() => Duration::ZERO,
             Some(Value::String(text)) => duration::parse(name, text)?,
             _ => Duration::from_nanos(self.get(name)?),
@@ -45,13 +77,18 @@ impl Fields {
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.contains_key(&fold(name))
+        self.values.contains_key(&fold(name))
     }
 
     /// Returns `true` if a field contains anything but zero values, which Go clients send for unused fields.
     pub(super) fn is_set(&self, name: &str) -> bool {
-        self.0.get(&fold(name)).is_some_and(|value| !is_zero(value))
+        self.values.get(&fold(name)).is_some_and(|value| !is_zero(value))
     }
+}
+
+/// Turns free text into one line that fits in an instance.
+pub(super) fn note(text: &str) -> String {
+    text[..text.floor_char_boundary(NOTE_BYTES_MAX)].replace(char::is_control, " ")
 }
 
 fn fold(name: &str) -> String {

@@ -8,6 +8,7 @@ use super::query::Query;
 use super::route::Route;
 use super::{agent, keys, registration, unsupported};
 use crate::http::frontend::{Frontend, Reach};
+use crate::http::requester;
 use crate::observability::log::warn_once;
 use crate::read::Reader;
 use crate::runtime::gate::Need;
@@ -70,6 +71,7 @@ impl Handler {
             return Err(Error::wrong_method(route.methods()));
         }
         unsupported::check_scope(&params, &context.datacenter)?;
+        unsupported::check_headers(&head.headers)?;
         let node = &context.node.with_author(permissions.name());
         let reader = &permissions.reader(node);
         let credential = reader.credential();
@@ -86,22 +88,13 @@ impl Handler {
             }
             Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, reader).await?,
             Route::Agent(view) => {
-                let value = while_valid(credential, agent::read(context, &view)).await??;
-                Json(value).into_response()
+                while_valid(credential, agent::read(context, &view, &params, &head.headers)).await??
             }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader(node).as_slice()).into_response(),
-            Route::Register => {
-                registration::register(node, &receive(body, credential).await?).await?.into_response()
-            }
-            Route::Deregister(id) => registration::deregister(node, &id).await?.into_response(),
-            Route::Maintenance(id) => registration::maintenance(node, &id, &params).await?.into_response(),
-            Route::Heartbeat(id, Some(health)) => {
-                let note = params.get("note").unwrap_or_default();
-                registration::heartbeat(node, &id, health, note).await?.into_response()
-            }
-            Route::Heartbeat(id, None) => {
-                registration::update(node, &id, &receive(body, credential).await?).await?.into_response()
+            Route::Change(change) => {
+                let body = receive(body, credential).await?;
+                registration::apply(node, change, &params, &body, requester(head)).await?.into_response()
             }
         })
     }

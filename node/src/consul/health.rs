@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 /// Returns each instance of a service with its node and the checks of both.
 pub(super) fn service(cluster: &Cluster<'_>, name: &str) -> Value {
     let entry = |instance: &Instance<'_>| {
-        let checks: Vec<Value> = [instance.node.check()].into_iter().chain(instance.checks()).collect();
+        let checks: Vec<Value> = instance.node.checks().into_iter().chain(instance.checks()).collect();
         let is_wanted =
             !cluster.filter.only_passing || checks.iter().all(|check| check["Status"] == "passing");
         is_wanted
@@ -22,14 +22,15 @@ pub(super) fn service_checks(cluster: &Cluster<'_>, name: &str) -> Value {
 
 pub(super) fn node_checks(cluster: &Cluster<'_>, name: &str) -> Value {
     let instances = cluster.instances(|view| view.node.as_str() == name);
-    let own = cluster.node(name).map(|node| node.check());
+    let own = cluster.node(name).map(|node| node.checks()).unwrap_or_default();
     own.into_iter().chain(instances.iter().flat_map(Instance::checks)).collect()
 }
 
 /// Returns the checks that have the given status, ordered by node.
 pub(super) fn state(cluster: &Cluster<'_>, state: &str) -> Value {
     let instances = cluster.instances(|_| true);
-    let all = cluster.nodes().map(|node| node.check()).chain(instances.iter().flat_map(Instance::checks));
+    let all =
+        cluster.nodes().flat_map(|node| node.checks()).chain(instances.iter().flat_map(Instance::checks));
     let mut checks: Vec<Value> = all.filter(|check| state == "any" || check["Status"] == state).collect();
     checks.sort_by(|a, b| a["Node"].as_str().cmp(&b["Node"].as_str()));
     checks.into()

@@ -41,7 +41,10 @@ mod catalog;
 mod health;
 mod agent;
 mod registration;
+mod service_body;
+mod check_body;
 mod objects;
+mod results;
 // Shared state
 mod context;
 mod metrics;

@@ -6,9 +6,10 @@ use super::context::Context;
 use super::error::Error;
 use super::index::{self, Index};
 use super::params::Params;
+use super::results;
 use crate::cluster;
 use rumormill_api::{Catalog, InstanceView, MemberView};
-use rumormill_core::{Address, Health, Status};
+use rumormill_core::{Address, CheckResult, Health, Status};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_128;
@@ -33,6 +34,7 @@ pub(super) struct Node<'a> {
     context: &'a Context,
     member: &'a MemberView,
     address: Address,
+    results: &'a [CheckResult],
 }
 
 pub(super) struct Instance<'a> {
@@ -72,7 +74,11 @@ impl<'a> Cluster<'a> {
 
     fn present(&self, member: &'a MemberView) -> Option<Node<'a>> {
         let matches = self.filter.node_meta.iter().all(|(name, value)| member.tags.get(name) == Some(value));
-        Node::new(self.context, member).filter(|_| matches && member.status != Status::Left)
+        if !matches || member.status == Status::Left {
+            return None;
+        }
+        let results = self.catalog.node_checks.get(&member.id).map_or(&[][..], Vec::as_slice);
+        Some(Node { results, ..Node::new(self.context, member)? })
     }
 
     /// Returns the instances that satisfy `is_wanted` and whose nodes match `node-meta`, ordered by node and ID.
@@ -109,7 +115,7 @@ impl<'a> Cluster<'a> {
 impl<'a> Node<'a> {
     /// Returns `None` for a browser client, which has no address.
     pub(super) fn new(context: &'a Context, member: &'a MemberView) -> Option<Self> {
-        Some(Self { context, member, address: Address::new(member.address.as_deref()?).ok()? })
+        Some(Self { context, member, address: Address::new(member.address.as_deref()?).ok()?, results: &[] })
     }
 
     pub(super) fn member(&self) -> &'a MemberView {
@@ -140,25 +146,31 @@ impl<'a> Node<'a> {
         with_indexes(node, &Value::Null)
     }
 
-    /// Returns the check that reports whether the node is reachable. Clients recognise its ID.
-    pub(super) fn check(&self) -> Value {
-        let (health, output) = match self.member.status.is_active() {
-            true => (Health::Up, "The node is reachable"),
-            false => (Health::Down, "The node is down or is leaving"),
-        };
-        let check = json!({
+    /// Returns `serfHealth`, followed by the [registered checks](Self::registered_checks).
+    pub(super) fn checks(&self) -> Vec<Value> {
+        let serf = with_indexes(self.check(&results::serf(self.member)), &Value::Null);
+        [serf].into_iter().chain(self.registered_checks()).collect()
+    }
+
+    /// Returns the checks that clients have registered for the whole node, and its maintenance.
+    pub(super) fn registered_checks(&self) -> Vec<Value> {
+        let results = self.results.iter().map(results::of_node);
+        results.map(|result| with_indexes(self.check(&result), &Value::Null)).collect()
+    }
+
+    fn check(&self, result: &CheckResult) -> Value {
+        json!({
             "Node": self.member.id,
-            "CheckID": "serfHealth",
-            "Name": "Serf Health Status",
-            "Status": status(health),
-            "Notes": "",
-            "Output": output,
+            "CheckID": result.id,
+            "Name": result.name,
+            "Status": status(result.health),
+            "Notes": result.notes,
+            "Output": result.output,
             "ServiceID": "",
             "ServiceName": "",
             "ServiceTags": [],
-            "Type": "",
-        });
-        with_indexes(check, &Value::Null)
+            "Type": result.kind,
+        })
     }
 }
 
@@ -174,7 +186,7 @@ impl Instance<'_> {
 
     pub(super) fn service(&self) -> Value {
         let weights = self.view.weights.unwrap_or_default();
-        let service = json!({
+        let mut service = json!({
             "ID": self.view.id,
             "Service": self.view.name,
             "Tags": self.tags(),
@@ -183,51 +195,28 @@ impl Instance<'_> {
             "Port": self.view.port.unwrap_or(0),
             "Meta": self.view.tags,
             "Weights": { "Passing": weights.passing, "Warning": weights.warning },
-            "EnableTagOverride": false,
+            "EnableTagOverride": self.view.tag_override,
         });
+        for tagged in &self.view.tagged_addresses {
+            service["TaggedAddresses"][&tagged.tag] =
+                json!({ "Address": tagged.address, "Port": tagged.port });
+        }
         with_indexes(service, &Value::Null)
     }
 
-    /// Returns the instance's own check, and another while it is in maintenance. An instance without a real check gets
-    /// one too, because some proxies ignore instances that have none.
+    /// Returns the instance's checks, without those of its node.
     pub(super) fn checks(&self) -> Vec<Value> {
-        let (view, service) = (self.view, self.service());
-        let check = |id: &str, name: &str, health: Health, notes: &str, output: &str, kind: &str| {
-            let check = json!({
-                "Node": view.node,
-                "CheckID": id,
-                "Name": name,
-                "Status": status(health),
-                "Notes": notes,
-                "Output": output,
-                "ServiceID": view.id,
-                "ServiceName": view.name,
-                "ServiceTags": service["Tags"],
-                "Type": kind,
-            });
+        let service = self.service();
+        let present = |result: &CheckResult| {
+            let mut check = self.node.check(result);
+            check["ServiceID"] = service["ID"].clone();
+            check["ServiceName"] = service["Service"].clone();
+            check["ServiceTags"] = service["Tags"].clone();
             // Traefik watches only the checks, so a check must change when the address or port does.
             with_indexes(check, &service["ModifyIndex"])
         };
-        let (health, output) = view.own_health();
-        let kind = if view.ttl_ms.is_some() { "ttl" } else { "" };
-        let ttl = view.check.as_ref();
-        let id = ttl.map_or_else(|| default_check_id(&view.id), |ttl| ttl.id.clone());
-        let name = ttl.map(|ttl| ttl.name.clone()).filter(|name| !name.is_empty());
-        let name = name.unwrap_or_else(|| format!("Service '{}' check", view.name));
-        let own = check(&id, &name, health, ttl.map_or("", |ttl| &ttl.notes), output, kind);
-        let maintenance = view.maintenance.as_ref().map(|reason| {
-            let id = format!("_service_maintenance:{}", view.id);
-            check(&id, "Service Maintenance Mode", Health::Down, reason, "", "maintenance")
-        });
-        [own].into_iter().chain(maintenance).collect()
+        results::of_instance(self.view, self.node.results).iter().map(present).collect()
     }
-}
-
-/// The prefix of a check ID that is derived from an instance ID.
-pub(super) const CHECK_PREFIX: &str = "service:";
-
-pub(super) fn default_check_id(instance: &str) -> String {
-    format!("{CHECK_PREFIX}{instance}")
 }
 
 /// Returns Consul's name for a health.

@@ -1,167 +1,129 @@
-//! The endpoints under `/v1/agent` that change this node's instances: registration, heartbeats and maintenance.
+//! The endpoints under `/v1/agent` that change this node's instances and checks.
 
 use super::error::Error;
-use super::fields::Fields;
-use super::objects::{CHECK_PREFIX, default_check_id, parse_status};
+use super::fields::{Fields, note};
 use super::params::Params;
-use super::unsupported;
+use super::route::Change;
+use super::{check_body, service_body};
+use crate::checks::policy::Requester;
 use crate::handle::NodeHandle;
-use crate::{InstanceError, cluster};
+use crate::services::InstanceError;
+use crate::services::check::CHECK_PREFIX;
+use crate::services::registry::{Registration, Registry};
+use crate::services::request::{MAINTENANCE_PREFIX, NODE_MAINTENANCE_CHECK, Registrant};
 use axum::http::StatusCode;
-use rumormill_core::{Health, Instance, Service, TtlCheck, Weights};
-use serde_json::{Map, Value};
-use std::time::Duration;
+use rumormill_core::{Instant, InvalidMetadata};
 
-/// Maximum length of notes and check output in bytes. Longer text is cut, so that it cannot make a heartbeat fail.
-const NOTE_BYTES_MAX: usize = 256;
-
-/// The fields that select a kind of check that connects to an address.
-const NETWORK_CHECKS: [&str; 5] = ["HTTP", "TCP", "UDP", "GRPC", "H2PING"];
-
-/// The fields that select a kind of check that runs or inspects a program.
-const COMMAND_CHECKS: [&str; 5] = ["Args", "ScriptArgs", "Script", "DockerContainerID", "OSService"];
-
-pub(super) async fn register(node: &NodeHandle, body: &[u8]) -> Result<(), Error> {
-    let fields = Fields::parse(body)?;
-    let mut instance = instance(&fields)?;
-    let ttl_check = ttl_check(&fields)?;
-    node.check_unreserved(&instance.id)?;
-    if let Some((fields, ttl)) = ttl_check {
-        let mut check =
-            TtlCheck::new(&fields.text("CheckID")?.unwrap_or_else(|| default_check_id(&instance.id)));
-        check.name = note(&fields.get::<String>("Name")?);
-        check.notes = note(&fields.get::<String>("Notes")?);
-        check.deregister_after_ms = fields.duration("DeregisterCriticalServiceAfter")?.map(millis);
-        instance.service.ttl_ms = Some(millis(ttl));
-        (instance.service.health, instance.service.reason) = match fields.text("Status")? {
-            Some(status) => (health(&status)?, String::new()),
-            // As in Consul, registering a check again keeps its result, so that the instance keeps its traffic.
-            None => match node.local_instance_by_check(&check.id).await? {
-                Some(previous) => (previous.service.health, previous.service.reason),
-                None => (Health::Down, String::new()),
-            },
-        };
-        instance.check = Some(check);
+pub(super) async fn apply(
+    node: &NodeHandle,
+    change: Change,
+    params: &Params,
+    body: &[u8],
+    requester: Requester,
+) -> Result<(), Error> {
+    let registrant = Registrant { policy: &node.0.check_policy, requester };
+    match change {
+        Change::Register => register(node, &Fields::parse(body)?, params, registrant).await?,
+        Change::Deregister(id) => {
+            node.check_unreserved(&id)?;
+            node.deregister(&id).await?;
+        }
+        Change::RegisterCheck => register_check(node, &Fields::parse(body)?, registrant).await?,
+        Change::DeregisterCheck(id) => deregister_check(node, id).await?,
+        Change::Maintenance(id) => {
+            let reason = maintenance_reason(params)?;
+            node.check_unreserved(&id)?;
+            node.set_maintenance(&id, reason.as_deref()).await?;
+        }
+        Change::NodeMaintenance => {
+            let reason = maintenance_reason(params)?;
+            commit(node, |registry, _| registry.set_node_maintenance(reason)).await?;
+        }
+        Change::Heartbeat(id, health) => {
+            node.heartbeat(id, health, note(params.get("note").unwrap_or_default())).await?
+        }
+        Change::Update(id) => {
+            let fields = Fields::parse(body)?;
+            let health = check_body::health(&fields.get::<String>("Status")?)?;
+            node.heartbeat(id, health, note(&fields.get::<String>("Output")?)).await?;
+        }
     }
-    node.register(instance).await?;
     Ok(())
 }
 
-pub(super) async fn deregister(node: &NodeHandle, id: &str) -> Result<(), Error> {
-    node.check_unreserved(id)?;
-    node.deregister(id).await?;
+async fn register(
+    node: &NodeHandle,
+    fields: &Fields,
+    params: &Params,
+    registrant: Registrant<'_>,
+) -> Result<(), Error> {
+    let instance = service_body::instance(fields)?;
+    let checks = service_body::checks(fields, &instance.id, registrant)?;
+    let parameter = "replace-existing-checks";
+    let replaces_checks = params.boolean(parameter)?.unwrap_or(params.has(parameter));
+    node.check_unreserved(&instance.id)?;
+    node.register_with_checks(Registration { instance, checks, keeps_checks: !replaces_checks }).await?;
     Ok(())
 }
 
-pub(super) async fn maintenance(node: &NodeHandle, id: &str, params: &Params) -> Result<(), Error> {
+async fn register_check(node: &NodeHandle, fields: &Fields, registrant: Registrant<'_>) -> Result<(), Error> {
+    let name =
+        fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the check"))?;
+    let id = fields.text("ID")?.or(fields.text("CheckID")?).unwrap_or(name);
+    let definition = check_body::read(fields, id, registrant)?;
+    let Some(instance_id) = fields.text("ServiceID")? else {
+        return Ok(commit(node, |registry, now| registry.register_node_check(definition, now)).await?);
+    };
+    node.check_unreserved(&instance_id)?;
+    let unknown = InstanceError::Unknown(instance_id.clone());
+    let exists =
+        commit(node, move |registry, now| registry.register_check(&instance_id, definition, now)).await?;
+    if exists { Ok(()) } else { Err(unknown.into()) }
+}
+
+/// Removes a check. As in Consul, removing a maintenance check ends the maintenance, and an unknown ID is no error.
+async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceError> {
+    if let Some(instance_id) = id.strip_prefix(CHECK_PREFIX).or(id.strip_prefix(MAINTENANCE_PREFIX)) {
+        node.check_unreserved(instance_id)?;
+    }
+    if let Some(instance) = node.local_instance_by_check(&id).await? {
+        node.check_unreserved(&instance.id)?;
+    }
+    commit(node, move |registry, now| {
+        if id == NODE_MAINTENANCE_CHECK {
+            registry.set_node_maintenance(None)?;
+        } else if let Some(instance_id) = id.strip_prefix(MAINTENANCE_PREFIX) {
+            registry.set_maintenance(instance_id, None)?;
+        } else {
+            registry.deregister_check(&id, now);
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Returns the reason for maintenance, or `None` if the request ends it.
+fn maintenance_reason(params: &Params) -> Result<Option<String>, Error> {
     let missing = || Error::invalid("the parameter enable is missing; use enable=true or enable=false");
     let is_enabled = params.boolean("enable")?.ok_or_else(missing)?;
-    let reason = note(params.get("reason").unwrap_or("No reason was given"));
-    node.check_unreserved(id)?;
-    Ok(node.set_maintenance(id, is_enabled.then_some(reason.as_str())).await?)
+    Ok(is_enabled.then(|| note(params.get("reason").unwrap_or("No reason was given"))))
 }
 
-/// Handles a heartbeat whose status and output are in the body.
-pub(super) async fn update(node: &NodeHandle, check_id: &str, body: &[u8]) -> Result<(), Error> {
-    let fields = Fields::parse(body)?;
-    heartbeat(node, check_id, health(&fields.get::<String>("Status")?)?, &fields.get::<String>("Output")?)
-        .await
-}
-
-/// Sets the health of the instance that has this TTL check, and restarts its TTL.
-pub(super) async fn heartbeat(
+/// Applies a change to the registry, and waits until it is on disk.
+async fn commit<T: Send + 'static>(
     node: &NodeHandle,
-    check_id: &str,
-    health: Health,
-    output: &str,
-) -> Result<(), Error> {
-    let mut instance = node.local_instance_by_check(check_id).await?;
-    // An instance that was registered natively can have a TTL without a check description.
-    if let (None, Some(id)) = (&instance, check_id.strip_prefix(CHECK_PREFIX)) {
-        instance =
-            node.local_instance(id).await?.filter(|it| it.check.is_none() && it.service.ttl_ms.is_some());
-    }
-    let unknown =
-        || Error::not_found(format!("unknown TTL check '{check_id}' on this node; register the service"));
-    let id = instance.ok_or_else(unknown)?.id;
-    node.check_unreserved(&id)?;
-    Ok(node.set_health(&id, health, &note(output)).await?)
-}
-
-/// Reads a registration, except for its check.
-fn instance(fields: &Fields) -> Result<Instance, Error> {
-    // An empty sidecar object requests a proxy with default settings.
-    let has_sidecar = Fields::new(fields.get("Connect")?).has("SidecarService");
-    if has_sidecar || ["Kind", "Proxy", "Connect"].iter().any(|name| fields.is_set(name)) {
-        return Err(unsupported::mesh_registration());
-    }
-    for name in ["Namespace", "Partition"] {
-        unsupported::check_namespace(&fields.get::<String>(name)?)?;
-    }
-    let name =
-        fields.text("Name")?.ok_or_else(|| Error::invalid("the field Name is missing; name the service"))?;
-    let address = fields.text("Address")?;
-    // The catalog would omit such an instance.
-    if let Some(address) = address.as_deref().filter(|address| cluster::host(address).is_none()) {
-        let text = format!(
-            "invalid field Address: '{address}' must be an IP address or a host name, without a port"
-        );
-        return Err(Error::invalid(text));
-    }
-    let port = Some(fields.get("Port")?).filter(|port| *port != 0);
-    let mut instance =
-        Instance::new(Service { address, port, tags: fields.get("Meta")?, ..Service::new(&name) });
-    instance.id = fields.text("ID")?.unwrap_or(name);
-    instance.labels = Some(fields.get("Tags")?);
-    instance.persist = true;
-    if fields.is_set("Weights") {
-        let weights = Fields::new(fields.get("Weights")?);
-        instance.weights = Some(Weights::new(weights.get("Passing")?, weights.get("Warning")?));
-    }
-    Ok(instance)
-}
-
-/// Returns the fields and the TTL of a registration's check. An object that selects no kind of check is ignored.
-fn ttl_check(registration: &Fields) -> Result<Option<(Fields, Duration)>, Error> {
-    let list: Vec<Option<Map<String, Value>>> = registration.get("Checks")?;
-    let mut found = Vec::new();
-    for check in list.into_iter().flatten().chain([registration.get("Check")?]).map(Fields::new) {
-        if COMMAND_CHECKS.iter().any(|name| check.is_set(name)) {
-            return Err(unsupported::command_check());
-        }
-        if let Some(kind) = NETWORK_CHECKS.iter().find(|name| check.is_set(name)) {
-            return Err(unsupported::network_check(kind));
-        }
-        if check.is_set("AliasService") || check.is_set("AliasNode") {
-            return Err(unsupported::alias_check());
-        }
-        if let Some(ttl) = check.duration("TTL")? {
-            found.push((check, ttl));
-        }
-    }
-    if found.len() > 1 { Err(unsupported::several_checks()) } else { Ok(found.pop()) }
-}
-
-fn health(status: &str) -> Result<Health, Error> {
-    let invalid =
-        || Error::invalid(format!("invalid field Status: '{status}'; use passing, warning or critical"));
-    parse_status(status).ok_or_else(invalid)
-}
-
-/// Turns free text into one line that fits in an instance.
-fn note(text: &str) -> String {
-    text[..text.floor_char_boundary(NOTE_BYTES_MAX)].replace(char::is_control, " ")
-}
-
-fn millis(duration: Duration) -> u64 {
-    duration.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)
+    change: impl FnOnce(&mut Registry, Instant) -> Result<T, InvalidMetadata> + Send + 'static,
+) -> Result<T, InstanceError> {
+    let result = node.change_registry(change).await??;
+    node.save_registry().await?;
+    Ok(result)
 }
 
 impl From<InstanceError> for Error {
     fn from(error: InstanceError) -> Self {
         let status = match error {
             InstanceError::Invalid(_) => StatusCode::BAD_REQUEST,
-            InstanceError::Unknown(_) => StatusCode::NOT_FOUND,
+            InstanceError::Unknown(_) | InstanceError::UnknownCheck(_) => StatusCode::NOT_FOUND,
             InstanceError::Declared(_) => StatusCode::CONFLICT,
             InstanceError::Disk(_) => StatusCode::INSUFFICIENT_STORAGE,
             InstanceError::Stopped(_) => StatusCode::SERVICE_UNAVAILABLE,

@@ -17,11 +17,21 @@ pub(super) enum Route {
     Agent(AgentView),
     Leader,
     Peers,
+    Change(Change),
+}
+
+/// An endpoint under `/v1/agent` that changes an instance or a check.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Change {
     Register,
     Deregister(String),
+    RegisterCheck,
+    DeregisterCheck(String),
     Maintenance(String),
-    /// A heartbeat for a TTL check. Without a health in the path, the body contains it.
-    Heartbeat(String, Option<Health>),
+    NodeMaintenance,
+    Heartbeat(String, Health),
+    /// A heartbeat whose status and output are in the body.
+    Update(String),
 }
 
 /// An endpoint under `/v1/catalog` or `/v1/health`.
@@ -46,24 +56,29 @@ pub(super) enum AgentView {
     Services,
     Service(String),
     Checks,
+    HealthById(String),
+    HealthByName(String),
 }
 
 type Named = fn(String) -> Route;
 
 /// The endpoints whose path ends with a name or ID. The first matching prefix applies.
-const NAMED: [(&str, Named); 13] = [
+const NAMED: &[(&str, Named)] = &[
     ("catalog/node/", |name| Route::Cluster(View::Node(name))),
     ("catalog/service/", |name| Route::Cluster(View::Service(name))),
     ("health/service/", |name| Route::Cluster(View::ServiceHealth(name))),
     ("health/checks/", |name| Route::Cluster(View::ServiceChecks(name))),
     ("health/node/", |name| Route::Cluster(View::NodeChecks(name))),
     ("health/state/", |state| Route::Cluster(View::State(state))),
-    ("agent/check/pass/", |id| Route::Heartbeat(id, Some(Health::Up))),
-    ("agent/check/warn/", |id| Route::Heartbeat(id, Some(Health::Degraded))),
-    ("agent/check/fail/", |id| Route::Heartbeat(id, Some(Health::Down))),
-    ("agent/check/update/", |id| Route::Heartbeat(id, None)),
-    ("agent/service/deregister/", Route::Deregister),
-    ("agent/service/maintenance/", Route::Maintenance),
+    ("agent/check/pass/", |id| Route::Change(Change::Heartbeat(id, Health::Up))),
+    ("agent/check/warn/", |id| Route::Change(Change::Heartbeat(id, Health::Degraded))),
+    ("agent/check/fail/", |id| Route::Change(Change::Heartbeat(id, Health::Down))),
+    ("agent/check/update/", |id| Route::Change(Change::Update(id))),
+    ("agent/check/deregister/", |id| Route::Change(Change::DeregisterCheck(id))),
+    ("agent/health/service/id/", |id| Route::Agent(AgentView::HealthById(id))),
+    ("agent/health/service/name/", |name| Route::Agent(AgentView::HealthByName(name))),
+    ("agent/service/deregister/", |id| Route::Change(Change::Deregister(id))),
+    ("agent/service/maintenance/", |id| Route::Change(Change::Maintenance(id))),
     ("agent/service/", |id| Route::Agent(AgentView::Service(id))),
 ];
 
@@ -80,7 +95,9 @@ impl Route {
             "agent/members" => Self::Agent(AgentView::Members),
             "agent/services" => Self::Agent(AgentView::Services),
             "agent/checks" => Self::Agent(AgentView::Checks),
-            "agent/service/register" => Self::Register,
+            "agent/service/register" => Self::Change(Change::Register),
+            "agent/check/register" => Self::Change(Change::RegisterCheck),
+            "agent/maintenance" => Self::Change(Change::NodeMaintenance),
             "status/leader" => Self::Leader,
             "status/peers" => Self::Peers,
             _ if let Some(key) = endpoint.strip_prefix("kv/") => {
@@ -102,7 +119,7 @@ impl Route {
         match self {
             Self::Key(_) => "GET, PUT, DELETE",
             Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => "GET",
-            Self::Register | Self::Deregister(_) | Self::Maintenance(_) | Self::Heartbeat(..) => "PUT",
+            Self::Change(_) => "PUT",
         }
     }
 
@@ -113,9 +130,7 @@ impl Route {
             // As in Consul, a recursive delete requires access to the whole prefix.
             Self::Key(name) => Reach::Key(name),
             Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => Reach::Filtered,
-            Self::Register | Self::Deregister(_) | Self::Maintenance(_) | Self::Heartbeat(..) => {
-                Reach::Unlimited
-            }
+            Self::Change(_) => Reach::Unlimited,
         }
     }
 
@@ -125,11 +140,7 @@ impl Route {
             // An incomplete list would make a proxy drop its routes.
             Self::Key(_) | Self::Cluster(_) => Need::Ready,
             Self::Leader | Self::Peers => Need::Nothing,
-            Self::Agent(_)
-            | Self::Register
-            | Self::Deregister(_)
-            | Self::Maintenance(_)
-            | Self::Heartbeat(..) => Need::Revocations,
+            Self::Agent(_) | Self::Change(_) => Need::Revocations,
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use super::error::Error;
 use super::params::Params;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 
 fn not_implemented(feature: &'static str, text: &str) -> Error {
     Error::unsupported(StatusCode::NOT_IMPLEMENTED, feature, text)
@@ -28,11 +28,6 @@ pub(super) fn endpoint(path: &str) -> Error {
             "Rumormill has no direct catalog writes: a node publishes only its own services. Use \
              /v1/agent/service/register and /v1/agent/service/deregister on that node.",
         ),
-        ["agent", "check", "register" | "deregister", ..] => not_implemented(
-            "standalone-checks",
-            "Rumormill has no standalone checks: a check is part of a service instance. Include a TTL check in \
-             /v1/agent/service/register.",
-        ),
         ["acl", ..] => not_implemented(
             "acl",
             "Rumormill has no ACL API: its tokens are signed, not stored. Use `rumormill token` and \
@@ -42,11 +37,54 @@ pub(super) fn endpoint(path: &str) -> Error {
         _ => not_implemented(
             "endpoint",
             &format!(
-                "Rumormill does not implement {path}: it serves only a subset of Consul's API. Use the endpoints \
-                 under /v1/kv, /v1/catalog, /v1/health, /v1/agent and /v1/status that its manual lists."
+                "Rumormill does not implement {path}: it serves only a subset of Consul's API. {}",
+                alternative(path)
             ),
         ),
     }
+}
+
+/// Returns the alternative to an endpoint that is not implemented.
+fn alternative(path: &str) -> &'static str {
+    let segments: Vec<&str> = path.split('/').skip(1).collect();
+    match segments[..] {
+        ["" | "ui", ..] => "Open the dashboard on the node's main port, or run `rumormill dashboard`.",
+        ["v1", "agent", "leave", ..] => "Send SIGTERM to the node, or run `rumormill leave`.",
+        ["v1", "agent", "reload", ..] => "Send SIGHUP to the node.",
+        ["v1", "agent", "join", ..] => "Use the setting join, or run `rumormill join`.",
+        ["v1", "agent", "force-leave", ..] => "Run `rumormill forget`.",
+        ["v1", "agent", "metrics", ..] => "Read /metrics on the node's main port.",
+        ["v1", "agent", "monitor", ..] => "Read the node's log on its standard error.",
+        ["v1", "agent", "token", ..] => {
+            "Nodes need no token; create their cluster key with `rumormill keygen`."
+        }
+        ["v1", "event", ..] => "Write a key, and watch it with a blocking query or `rumormill watch --exec`.",
+        ["v1", "query", ..] => "Use /v1/health/service with the parameters passing, tag and filter.",
+        ["v1", "config" | "discovery-chain", ..] => {
+            "There is no service mesh; configure your proxy with tags or keys."
+        }
+        ["v1", "snapshot", ..] => "Use `rumormill backup` and `rumormill restore`.",
+        ["v1", "coordinate", ..] => {
+            "Tag each node with its zone, and select nodes with the parameter node-meta."
+        }
+        ["v1", "operator", "keyring", ..] => "Use `rumormill keyring`.",
+        ["v1", "operator", ..] => {
+            "There is no Raft cluster to manage; use `rumormill status` and `rumormill members`."
+        }
+        _ => {
+            "Use the endpoints under /v1/kv, /v1/catalog, /v1/health, /v1/agent and /v1/status that its manual lists."
+        }
+    }
+}
+
+/// Rejects the headers that select another namespace or partition.
+pub(super) fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
+    for name in ["x-consul-namespace", "x-consul-partition"] {
+        for value in headers.get_all(name) {
+            check_namespace(&String::from_utf8_lossy(value.as_bytes()))?;
+        }
+    }
+    Ok(())
 }
 
 /// Rejects the parameters that select data. Ignoring one would return data that the client did not request.
@@ -119,12 +157,28 @@ pub(super) fn mesh_registration() -> Error {
     invalid("mesh", MESH)
 }
 
-pub(super) fn network_check(kind: &str) -> Error {
+pub(super) fn address_field(name: &str) -> Error {
     let text = format!(
-        "Rumormill does not accept {kind} checks in a registration: no request may make a node connect to an \
-         address. Use a TTL check, or declare the service and its check in the node's configuration."
+        "Rumormill does not store {name}: an instance has one host and one port. Use Address and Port, and put \
+         further addresses in TaggedAddresses."
     );
-    invalid("network-checks", &text)
+    invalid("addresses", &text)
+}
+
+pub(super) fn check_protocol(field: &str) -> Error {
+    let text = format!(
+        "Rumormill has no checks with {field}: it implements only HTTP, HTTPS and plain TCP. Use one of those, or a \
+         TTL check."
+    );
+    invalid("check-protocols", &text)
+}
+
+pub(super) fn check_method() -> Error {
+    invalid(
+        "check-methods",
+        "Rumormill sends only GET or HEAD without a body: a check must not change its target. Remove Method and \
+         Body, or use a TCP or TTL check.",
+    )
 }
 
 pub(super) fn command_check() -> Error {
@@ -143,10 +197,10 @@ pub(super) fn alias_check() -> Error {
     )
 }
 
-pub(super) fn several_checks() -> Error {
+pub(super) fn content_hash() -> Error {
     invalid(
-        "several-checks",
-        "Rumormill does not accept several checks in a registration: an instance has one health status. Use one TTL \
-         check, or declare the service and its check in the node's configuration.",
+        "hash",
+        "Rumormill does not block on the parameter hash: agent endpoints respond immediately. Use a blocking query \
+         on /v1/catalog/node-services with the parameter index.",
     )
 }

@@ -58,6 +58,8 @@ pub(crate) use origin::Access;
 pub(crate) use page::Page;
 pub(crate) use server::serve;
 pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};
+#[cfg(feature = "consul")]
+pub(crate) use services::requester;
 
 use crate::handle::NodeHandle;
 use crate::runtime::driver::Acceptor;

@@ -4,16 +4,21 @@
 
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Body, Failure, Named, QueryString, no_such_service, problem};
+use super::requests::Remote;
 use super::routes::Routes;
 use super::service_query::ServiceQuery;
+use crate::checks::policy::Requester;
 use crate::handle::NodeHandle;
 use crate::runtime::disk::FlushError;
 use crate::runtime::gate::Need;
+use crate::services::registry::Registration;
+use crate::services::request::{CheckError, Registrant};
 use crate::services::{InstanceError, PublishError};
 use axum::extract::State;
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
-use rumormill_api::{InstanceBody, InstanceList, Problem, Role};
+use rumormill_api::{HeartbeatBody, InstanceBody, InstanceList, Problem, Role};
 use rumormill_core::Instance;
 use std::sync::Arc;
 use utoipa_axum::routes;
@@ -25,6 +30,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
         .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(heartbeat), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
         .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
 }
 
@@ -58,14 +64,17 @@ async fn services(
     ("Prefer" = Option<String>, Header, description = "With `return=minimal`, the response lists no instances"),
 ), responses(
     (status = 200, description = "All instances, and any warnings about the registration", body = InstanceList),
+    (status = 400, description = "The body is malformed, or the node's setting `check_networks` does not allow a check", body = Problem),
     (status = 409, description = "The node's configuration declares this instance, or `persist` is set and the node has no data directory", body = Problem),
     (status = 507, description = "The instance is registered, but is not on disk yet", body = Problem),
 ))]
 async fn publish(
     State(node): State<NodeHandle>,
-    headers: HeaderMap,
+    head: Parts,
     Body(body): Body<InstanceBody>,
 ) -> Result<Response, Failure> {
+    let registrant = Registrant { policy: &node.0.check_policy, requester: requester(&head) };
+    let checks = registrant.native_checks(body.id.as_ref().unwrap_or(&body.name), &body.checks)?;
     let instance = Instance::from(body);
     node.check_unreserved(&instance.id)?;
     if instance.persist && node.disk().is_err() {
@@ -73,8 +82,9 @@ async fn publish(
             "this node has no data directory; start it with --data-dir to keep instances across restarts";
         return Err(problem(StatusCode::CONFLICT, "no-disk", "No data directory", detail));
     }
-    let warnings = node.register(instance).await?.warnings;
-    respond_to_change(&node, &headers, &warnings).await
+    let registration = Registration { instance, checks, keeps_checks: false };
+    let warnings = node.register_with_checks(registration).await?.warnings;
+    respond_to_change(&node, &head.headers, &warnings).await
 }
 
 /// Deregisters a service instance from this node.
@@ -125,11 +135,53 @@ async fn respond_to_change(
     Ok(response)
 }
 
+/// Sets the result of a TTL check on this node, and restarts its TTL.
+#[utoipa::path(post, path = "/heartbeat", tag = "cluster", request_body = HeartbeatBody, responses(
+    (status = 204, description = "The check has the new result"),
+    (status = 404, description = "This node has no such TTL check", body = Problem),
+    (status = 409, description = "The node's configuration declares the check's instance", body = Problem),
+))]
+async fn heartbeat(
+    State(node): State<NodeHandle>,
+    Body(body): Body<HeartbeatBody>,
+) -> Result<StatusCode, Failure> {
+    node.heartbeat(body.check, body.health, body.reason).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Identifies the sender of a request, for the word `client` in `check_networks`.
+pub(crate) fn requester(head: &Parts) -> Requester {
+    let is_from_proxy =
+        |name: &str| matches!(name, "forwarded" | "via" | "x-real-ip") || name.starts_with("x-forwarded-");
+    let is_forwarded = head.headers.keys().any(|name| is_from_proxy(name.as_str()));
+    match head.extensions.get() {
+        Some(Remote(address)) if !is_forwarded => Requester::at(address.ip()),
+        _ => Requester::Forwarded,
+    }
+}
+
+impl From<CheckError> for Failure {
+    fn from(error: CheckError) -> Self {
+        let detail = error.to_string();
+        match error {
+            CheckError::Invalid(_) => {
+                problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-check", "Invalid check", detail)
+            }
+            CheckError::Forbidden { .. } => {
+                problem(StatusCode::BAD_REQUEST, "check-not-allowed", "Check is not allowed", detail)
+            }
+        }
+    }
+}
+
 impl From<InstanceError> for Failure {
     fn from(error: InstanceError) -> Self {
         match error {
             InstanceError::Invalid(error) => PublishError::Invalid(error).into(),
             InstanceError::Unknown(id) => no_such_service(&id),
+            InstanceError::UnknownCheck(_) => {
+                problem(StatusCode::NOT_FOUND, "no-such-check", "No such check", error.to_string())
+            }
             InstanceError::Declared(_) => {
                 let title = "Service is declared in the configuration";
                 problem(StatusCode::CONFLICT, "declared-service", title, error.to_string())

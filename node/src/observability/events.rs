@@ -312,7 +312,16 @@ impl Events {
 
     /// Returns the members and instances. All callers share one copy until either changes.
     pub(crate) fn catalog(&mut self, engine: &Engine<Store>, now: Instant) -> Arc<Catalog> {
-        let read = || Arc::new(Catalog::new(convert::members(engine, now), convert::instances(engine)));
+        let read = || {
+            let mut catalog = Catalog::new(convert::members(engine, now), convert::instances(engine));
+            for member in engine.members().iter() {
+                let checks = engine.node_checks(member);
+                if !checks.is_empty() {
+                    catalog.node_checks.insert(member.id.clone(), checks.to_vec());
+                }
+            }
+            Arc::new(catalog)
+        };
         self.catalog.get_or_insert_with(read).clone()
     }
 
@@ -388,11 +397,6 @@ impl Events {
 impl Listener<Store> for Events {
     fn on_start(&mut self, engine: &mut Engine<Store>, now: Instant) {
         engine.record_facts(FACTS_MAX, now);
-        for instance in self.disk.iter().flat_map(|disk| disk.restored.iter()) {
-            if let Err(error) = engine.register(instance.clone(), now) {
-                tracing::error!(node = %self.node, id = instance.id, "failed to restore a service instance: {error}");
-            }
-        }
     }
 
     fn on_event(&mut self, event: Event, engine: &Engine<Store>, now: Instant) {
@@ -423,6 +427,10 @@ impl Listener<Store> for Events {
     }
 
     fn on_notice(&mut self, notice: Notice, engine: &Engine<Store>, now: Instant) {
+        if let Notice::NodeChecksChanged { .. } = notice {
+            self.catalog = None;
+            self.cluster.send_modify(|_| {});
+        }
         if let Notice::ClustersMerged { via, peer, .. } = notice {
             self.incidents.on_merge(&via, &peer, engine.members(), engine.state().unix(now));
         }

@@ -13,7 +13,7 @@ use crate::history::saver::Saver;
 use crate::services::saved::SavedInstances;
 use rumormill_api::DiskView;
 use rumormill_core::store::Saved;
-use rumormill_core::{Instance, NodeId, Store};
+use rumormill_core::{NodeId, Store};
 use rumormill_disk::{CommitError, Disk, Folder};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -90,8 +90,6 @@ pub(crate) struct DiskWatch {
     wanted: Arc<Notify>,
     changes_max: usize,
     progress: watch::Receiver<Progress>,
-    /// The service instances that were saved before the node started.
-    pub(crate) restored: Arc<[Instance]>,
 }
 
 impl DiskWatch {
@@ -177,18 +175,17 @@ impl CommitTask {
     pub(crate) fn new(
         node: NodeId,
         disk: Disk<Folder>,
+        saved: SavedInstances,
         Pace { every, changes_max }: Pace,
     ) -> (Self, DiskWatch) {
         let (taken, wanted) = (Arc::new(AtomicU64::new(0)), Arc::new(Notify::new()));
         let (progress, watched) = watch::channel(Progress::default());
-        let saved = SavedInstances::open(disk.directory());
         let watch = DiskWatch {
             taken: taken.clone(),
             last: Arc::default(),
             wanted: wanted.clone(),
             changes_max,
             progress: watched,
-            restored: saved.instances().into(),
         };
         (Self { node, disk, saved, every, taken, last: watch.last.clone(), wanted, progress }, watch)
     }
@@ -212,11 +209,12 @@ impl CommitTask {
             }
             // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
             // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
-            let (count, read_instances) = (taken.clone(), saved.reader());
+            let count = taken.clone();
             let is_last = last.get().is_some();
+            let read_instances = saved.reader(is_last);
             let pending = caller.call(move |driver| {
                 let contacts = driver.engine.contacts();
-                let instances = read_instances(&driver.engine);
+                let instances = read_instances(&driver.registry, driver.now());
                 let size = (driver.engine.state().bytes(), driver.engine.state().deletes());
                 if is_refused && size >= batch_size {
                     return (Changes::default(), contacts, instances, batch_size);

@@ -10,6 +10,7 @@ use crate::history::recorder::History;
 use crate::net::faults::Faults;
 use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
 use crate::observability::log;
+use crate::services::registry::Registry;
 use crate::trust::{Credential, Proofs};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
@@ -195,6 +196,8 @@ pub(crate) struct Driver<S: State, L> {
     pub(crate) capacity: Capacity,
     /// The history of the store's registers, unless it is disabled.
     pub(crate) history: Option<Arc<History>>,
+    /// This node's service instances and their checks.
+    pub(crate) registry: Registry,
     pub(crate) acks: AckReceivers,
     /// Called whenever the engine's outputs have been performed.
     pub(crate) after_outputs: fn(&mut Self),
@@ -255,6 +258,7 @@ where
             protection: Protection::Loopback,
             capacity: Capacity::UNLIMITED,
             history: None,
+            registry: Registry::default(),
             acks: AckReceivers::default(),
             after_outputs: |_| {},
             watchdog: Watchdog::default(),

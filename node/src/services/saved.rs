@@ -3,94 +3,90 @@
 //! The file is separate from the store, so it is neither replicated nor part of a backup, and releases that do
 //! not know it ignore it. It exists only once an instance has been saved.
 
+use super::registry::Registry;
+use super::snapshot::Snapshot;
+use super::table::Revisions;
 use crate::os::atomic_file::{Draft, PRIVATE};
-use rumormill_core::{Engine, Instance, Store};
-use serde::{Deserialize, Serialize};
+use crate::runtime::clock;
+use rumormill_core::{Duration, Instant};
+use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 use tracing::error;
 
 const FILE: &str = "instances.json";
 
-/// The format of the file. It increases only if older versions could misread the file.
-const FORMAT: u32 = 1;
-
-#[derive(Serialize, Deserialize)]
-struct Contents<T> {
-    format: u32,
-    instances: T,
-}
+/// Minimum interval between writes that only record heartbeats. After a crash, a TTL continues from the last
+/// heartbeat that was saved, so it can expire early but never late.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The file of saved instances.
 #[derive(Debug)]
 pub(crate) struct SavedInstances {
     path: PathBuf,
-    /// The contents of the file.
-    instances: Vec<Instance>,
-    /// The version of the node's metadata that was last saved.
-    version: u64,
+    /// The revisions of the registry that were last saved.
+    revisions: Revisions,
+    saved_at: Instant,
 }
 
-/// The instances to save, and the version of the node's metadata from which they were taken.
-pub(crate) type Snapshot = (u64, Vec<Instance>);
+/// New contents of the file.
+#[derive(Debug)]
+pub(crate) struct Update {
+    snapshot: Snapshot,
+    revisions: Revisions,
+    taken_at: Instant,
+}
 
 impl SavedInstances {
-    /// Reads the file. A file that cannot be read is quarantined, and the node starts without its instances.
-    pub(crate) fn open(directory: &Path) -> Self {
+    /// Reads the file. A file with invalid contents is quarantined, and the node starts without its instances.
+    ///
+    /// Fails if the file cannot be read, because it may be intact.
+    pub(crate) fn open(directory: &Path, now: Instant) -> io::Result<(Self, Registry)> {
         let path = directory.join(FILE);
-        let instances = read(&path).unwrap_or_else(|why| {
-            let quarantine = path.with_extension("json.damaged");
-            let (file, quarantined) = (path.display(), fs::rename(&path, &quarantine).is_ok());
-            error!(target: "rumormill_node::disk", %file, %why, quarantined, "failed to read the saved service instances; register them again");
-            Vec::new()
-        });
-        Self { path, instances, version: 0 }
-    }
-
-    pub(crate) fn instances(&self) -> &[Instance] {
-        &self.instances
-    }
-
-    /// Returns a function that takes a snapshot if the node's metadata has changed since the last save.
-    pub(crate) fn reader(&self) -> impl FnOnce(&Engine<Store>) -> Option<Snapshot> + use<> {
-        let saved = self.version;
-        move |engine| {
-            let version = engine.members().member(engine.id())?.metadata.version;
-            (version != saved)
-                .then(|| (version, engine.own_instances().filter(|it| it.persist).cloned().collect()))
-        }
-    }
-
-    /// Replaces the file, unless only reasons have changed. Many applications vary those in every heartbeat.
-    pub(crate) fn save(&mut self, snapshot: Option<Snapshot>) -> Result<(), String> {
-        let Some((version, instances)) = snapshot else { return Ok(()) };
-        let without_reason = |instance: &Instance| {
-            let mut instance = instance.clone();
-            instance.service.reason.clear();
-            instance
+        let registry = match fs::read(&path) {
+            Ok(bytes) => parse(&bytes, now).unwrap_or_else(|why| {
+                let quarantined = fs::rename(&path, path.with_extension("json.damaged")).is_ok();
+                error!(target: "rumormill_node::disk", file = %path.display(), %why, quarantined, "failed to read the saved service instances; register them again");
+                Registry::default()
+            }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Registry::default(),
+            Err(error) => return Err(io::Error::new(error.kind(), format!("{FILE}: {error}"))),
         };
-        if !instances.iter().map(without_reason).eq(self.instances.iter().map(without_reason)) {
-            let contents = Contents { format: FORMAT, instances: &instances };
-            let text = serde_json::to_string(&contents).expect("instances always encode");
-            Draft::write(self.path.with_extension("json.new"), &text, None, PRIVATE)
-                .and_then(|draft| draft.replace(&self.path))
-                .map_err(|error| format!("failed to write {FILE}: {error}"))?;
-            self.instances = instances;
+        let mut revisions = registry.table.revisions();
+        // A file of version 0.2.0 does not record when its TTLs end, so count the restored ones as renewed.
+        if registry.table.checks().next().is_some() {
+            revisions.renewed = u64::MAX;
         }
-        self.version = version;
+        Ok((Self { path, revisions, saved_at: now }, registry))
+    }
+
+    /// Returns a function that takes a snapshot if the file is outdated. `is_last` is set during a shutdown.
+    pub(crate) fn reader(&self, is_last: bool) -> impl FnOnce(&Registry, Instant) -> Option<Update> + use<> {
+        let saved = self.revisions;
+        let renewals_due_at = self.saved_at + RENEWAL_INTERVAL;
+        move |registry, now| {
+            let revisions = registry.table.revisions();
+            let saves_renewals = revisions.renewed != saved.renewed && (is_last || now >= renewals_due_at);
+            if revisions.saved == saved.saved && !saves_renewals {
+                return None;
+            }
+            Some(Update { snapshot: Snapshot::take(registry, clock::unix(), now), revisions, taken_at: now })
+        }
+    }
+
+    /// Replaces the file. Only its owner can read it, because checks can contain credentials.
+    pub(crate) fn save(&mut self, update: Option<Update>) -> Result<(), String> {
+        let Some(update) = update else { return Ok(()) };
+        let text = serde_json::to_string(&update.snapshot).expect("instances always encode");
+        Draft::write(self.path.with_extension("json.new"), &text, None, PRIVATE)
+            .and_then(|draft| draft.replace(&self.path))
+            .map_err(|error| format!("failed to write {FILE}: {error}"))?;
+        self.revisions = update.revisions;
+        self.saved_at = update.taken_at;
         Ok(())
     }
 }
 
-fn read(path: &Path) -> io::Result<Vec<Instance>> {
-    let bytes = match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        bytes => bytes?,
-    };
-    match serde_json::from_slice(&bytes)? {
-        Contents { format: FORMAT, instances } => Ok(instances),
-        Contents { format, .. } => {
-            Err(io::Error::other(format!("another version wrote it (format {format})")))
-        }
-    }
+fn parse(bytes: &[u8], now: Instant) -> Result<Registry, Box<dyn Error>> {
+    serde_json::from_slice::<Snapshot>(bytes)?.restore(clock::unix(), now)
 }

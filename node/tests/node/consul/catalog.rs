@@ -60,7 +60,7 @@ async fn native_service_is_presented_in_consuls_format() {
     let port = agent.node.local_addr().port();
     let member = json!({
         "Name": "a", "Addr": "127.0.0.1", "Port": port, "Status": 1,
-        "Tags": { "zone": "east", "dc": "lab", "role": "node", "build": "1.7.3" },
+        "Tags": { "zone": "east", "dc": "lab", "role": "node", "build": "1.8.0" },
     });
     for (path, expected) in [
         ("catalog/datacenters", json!(["lab"])),

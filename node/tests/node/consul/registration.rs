@@ -1,6 +1,6 @@
 use super::{Agent, check_error, column};
 use crate::support::node;
-use rumormill_node::{Health, Service};
+use rumormill_node::{Health, Instance, Service, TtlCheck};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -19,7 +19,7 @@ async fn registration_reads_back_on_another_node_as_it_was_sent() {
     a.register(json!({
         "name": "web", "id": "host:web/1:80", "TAGS": tags, "address": "::1", "port": 80,
         "meta": { "Mixed_Case": "v" }, "weights": { "passing": 3, "warning": 2 },
-        "Check": null, "Checks": [null, { "Interval": "1s", "HTTP": "" }], "Kind": "", "Connect": { "Native": false },
+        "Check": null, "Checks": [null, {}, { "TTL": "0s", "HTTP": "" }], "Kind": "", "Connect": { "Native": false },
     }))
     .await;
     b.lists("health/service/web?passing", "/Service/ID", json!(["host:web/1:80"])).await;
@@ -62,13 +62,16 @@ async fn ttl_check_starts_as_critical_and_follows_heartbeats() {
 }
 
 #[tokio::test]
-async fn expired_ttl_makes_an_instance_critical_and_can_deregister_it() {
+async fn expired_ttl_makes_an_instance_critical_and_only_a_native_one_is_deregistered_early() {
     let agent = Agent::start(node("a")).await;
-    let check = json!({ "TTL": "100ms", "Status": "passing" });
-    agent.register(json!({ "Name": "web", "ID": "kept", "Check": check })).await;
     let check =
-        json!({ "ttl": 100_000_000, "status": "passing", "deregister_critical_service_after": "100ms" });
-    agent.register(json!({ "Name": "web", "ID": "removed", "Check": check })).await;
+        json!({ "ttl": 100_000_000, "status": "passing", "deregister_critical_service_after": "1ms" });
+    agent.register(json!({ "Name": "web", "ID": "kept", "Check": check })).await;
+    let mut check = TtlCheck::new("native");
+    check.deregister_after_ms = Some(100);
+    let mut native = Instance::new(Service { ttl_ms: Some(100), ..Service::new("web") });
+    native.check = Some(check);
+    agent.node.register(native).await.expect("a valid instance");
     agent.lists("health/checks/web", "/ServiceID", json!(["kept"])).await;
     assert_eq!(result(&agent).await[0], "critical");
 }

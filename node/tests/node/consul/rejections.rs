@@ -83,18 +83,107 @@ async fn filters_and_other_scopes_get_400() {
 }
 
 #[tokio::test]
-async fn network_checks_and_several_checks_get_400() {
+async fn network_checks_get_400_without_check_networks() {
     let agent = start().await;
-    let target = agent.address.to_string();
-    for kind in ["HTTP", "tcp", "UDP", "grpc", "H2PING"] {
-        let check = json!({ kind: target, "Interval": "1s", "TTL": "1s" });
-        rejects_registration(&agent, json!({ "Check": check }), "Use a TTL check").await;
-        rejects_registration(&agent, json!({ "checks": [check] }), "connect to an address").await;
+    for (kind, target) in [("HTTP", agent.node.url()), ("tcp", format!("localhost:{}", agent.address.port()))]
+    {
+        let check = json!({ "Name": "c", kind: target, "Interval": "1s" });
+        rejects_registration(&agent, json!({ "checks": [{ "TTL": "1s" }, check] }), "set check_networks")
+            .await;
+        rejects(&agent, "PUT agent/check/register", check.to_string().as_bytes(), 400, "set check_networks")
+            .await;
     }
-    rejects_registration(&agent, json!({ "Check": { "AliasService": "db" } }), "no alias checks").await;
+    assert_eq!(agent.metric(r#"unsupported_total{feature="network-checks"}"#).await, 4);
+}
+
+#[tokio::test]
+async fn check_that_is_not_fully_understood_gets_400() {
+    let agent = start().await;
+    let url = agent.node.url();
+    let address = agent.address.to_string();
+    for (mut check, part) in [
+        (json!({ "TLL": "1s" }), "unknown field 'TLL'"),
+        (json!({ "TTL": "1s", "Statuss": null }), "unknown field 'Statuss'"),
+        (json!({ "TTL": "1s", "ttl": "2s" }), "two spellings"),
+        (json!({ "Interval": "1s", "HTTP": "" }), "exactly one"),
+        (json!({ "Status": "passing" }), "exactly one"),
+        (json!({ "TTL": "1s", "TCP": address }), "exactly one"),
+        (json!({ "HTTP": url, "TCP": address, "Interval": "1s" }), "exactly one"),
+        (json!({ "HTTP": url }), "Interval"),
+        (json!({ "HTTP": address, "Interval": "1s" }), "must be a URL"),
+        (json!({ "TCP": url, "Interval": "1s" }), "host name"),
+        (json!({ "HTTP": url, "Method": "POST" }), "only GET or HEAD"),
+        (json!({ "HTTP": url, "Body": "x" }), "only GET or HEAD"),
+        (json!({ "HTTP": url, "Header": { "X-HTTP-Method-Override": ["PUT"] } }), "only GET or HEAD"),
+        (json!({ "HTTP": url, "Header": { "A": ["b\r\nC: d"] } }), "invalid name or value"),
+        (json!({ "TCP": address, "TCPUseTLS": true }), "no checks with TCPUseTLS"),
+        (json!({ "UDP": address }), "no checks with UDP"),
+        (json!({ "grpc": address }), "no checks with GRPC"),
+        (json!({ "H2PING": address }), "no checks with H2PING"),
+        (json!({ "AliasService": "db" }), "no alias checks"),
+        (json!({ "TTL": "1s", "Namespace": "team" }), "no namespaces"),
+        (json!({ "TTL": "1s", "CheckID": "serfHealth" }), "reserved"),
+    ] {
+        rejects_registration(&agent, json!({ "Check": check }), part).await;
+        check["Name"] = "c".into();
+        rejects(&agent, "PUT agent/check/register", check.to_string().as_bytes(), 400, part).await;
+    }
+    rejects(&agent, "PUT agent/check/register", br#"{"TTL": "1s"}"#, 400, "Name").await;
+    rejects(
+        &agent,
+        "PUT agent/check/register",
+        br#"{"Name": "c", "TTL": "1s", "ServiceID": "db"}"#,
+        404,
+        "db",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn registration_that_would_lose_input_gets_400() {
+    let agent = start().await;
     let ttl = json!({ "TTL": "1s" });
-    rejects_registration(&agent, json!({ "Checks": [ttl, ttl] }), "several checks").await;
-    rejects_registration(&agent, json!({ "Check": ttl, "Checks": [ttl] }), "several checks").await;
+    let named = json!({ "TTL": "1s", "CheckID": "c" });
+    for (fields, part) in [
+        (json!({ "Chek": ttl }), "unknown field 'Chek'"),
+        (json!({ "Weights": { "Pasing": 2 } }), "unknown field 'Pasing'"),
+        (json!({ "TaggedAddresses": { "wan": { "Adress": "a" } } }), "unknown field 'Adress'"),
+        (json!({ "Ports": [{ "Name": "http", "Port": 80 }] }), "does not store Ports"),
+        (json!({ "SocketPath": "/run/web" }), "does not store SocketPath"),
+        (json!({ "Checks": [named, named] }), "has this ID"),
+        (json!({ "Checks": vec![ttl; 32] }), "the limit is 32"),
+    ] {
+        rejects_registration(&agent, fields, part).await;
+    }
+}
+
+#[tokio::test]
+async fn namespace_in_a_header_gets_400() {
+    let agent = start().await;
+    for name in ["x-consul-namespace", "x-consul-partition"] {
+        check_error(&agent.send("PUT", "kv/k", &[(name, "team")], b"x").await, 400, "no namespaces");
+        assert_eq!(agent.send("GET", "kv/k?raw", &[(name, "default")], b"").await.body, "v");
+    }
+}
+
+#[tokio::test]
+async fn blocking_on_a_content_hash_gets_400() {
+    let agent = start().await;
+    let hash = &agent.get("agent/service/web").await.headers["x-consul-contenthash"];
+    let path = format!("agent/service/web?hash={hash}");
+    check_error(&agent.get(&path).await, 400, "parameter index");
+    agent.register(json!({ "Name": "web", "Port": 81 })).await;
+    assert_eq!(agent.json(&path).await["Port"], 81);
+}
+
+#[tokio::test]
+async fn agent_operations_name_their_alternative() {
+    let agent = start().await;
+    for (operation, part) in
+        [("leave", "SIGTERM"), ("reload", "SIGHUP"), ("force-leave/b", "rumormill forget")]
+    {
+        rejects(&agent, &format!("PUT agent/{operation}"), b"", 501, part).await;
+    }
 }
 
 #[tokio::test]
@@ -124,14 +213,11 @@ async fn mesh_registrations_get_400() {
 }
 
 #[tokio::test]
-async fn catalog_writes_and_standalone_checks_get_501() {
+async fn catalog_writes_get_501() {
     let agent = start().await;
     let body = br#"{"Node": "a", "ServiceID": "web", "Name": "c", "TTL": "1s"}"#;
     for request in ["PUT catalog/register", "PUT catalog/deregister"] {
         rejects(&agent, request, body, 501, "/v1/agent/service/register").await;
-    }
-    for request in ["PUT agent/check/register", "PUT agent/check/deregister/service:web"] {
-        rejects(&agent, request, body, 501, "no standalone checks").await;
     }
 }
 

@@ -53,7 +53,10 @@ fn needed(method: &str, path: &str) -> Option<Role> {
             Role::Read
         }
         ("PUT" | "DELETE", "/api/v1/keys/secret")
-        | ("POST", "/api/v1/counters/secret" | "/api/v1/sets/secret" | "/api/v1/services")
+        | (
+            "POST",
+            "/api/v1/counters/secret" | "/api/v1/sets/secret" | "/api/v1/services" | "/api/v1/heartbeat",
+        )
         | ("DELETE", "/api/v1/services/secret") => Role::Write,
         ("PATCH", "/api/v1/config")
         | ("DELETE", "/api/v1/members/secret")

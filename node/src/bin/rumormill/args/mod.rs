@@ -242,6 +242,10 @@ pub(crate) struct RunArgs {
     /// Serve the Consul-compatible HTTP API on this address, such as 127.0.0.1:8500
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) consul: Option<String>,
+    /// Let clients register HTTP and TCP checks of this network, such as 10.0.0.0/8, or of their own address with
+    /// the word client; can be repeated
+    #[arg(long, value_name = "NETWORK", value_delimiter = ',')]
+    pub(crate) check_networks: Vec<String>,
     /// Tag that is visible to all members, such as zone=eu-1; can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) tag: Vec<String>,

@@ -2,16 +2,18 @@
 
 use super::parse;
 use super::target::Target;
-use clap::Subcommand;
+use clap::{ArgGroup, Args, Subcommand};
+use rumormill_api::CheckBody;
 use rumormill_core::Health;
 use rumormill_core::membership::metadata::read_tag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ServiceCommand {
-    /// Register an instance of a service on the node, without a health check
+    /// Register an instance of a service on the node
     #[command(after_help = "Examples:\n  rumormill service add shop --port 8080 --tag version=2\n  \
-                      rumormill service add shop --id shop-2 --port 8081 --label traefik.enable=true --persist\n\n\
-                      The instance ends when the node stops, unless --persist is given. To add a health check, use `services` in the node's configuration.")]
+                      rumormill service add shop --id shop-2 --port 8081 --label traefik.enable=true --persist\n  \
+                      rumormill service add shop --port 8080 --check-http http://127.0.0.1:8080/healthz\n\n\
+                      The instance ends when the node stops, unless --persist is given. The node's setting check_networks must allow the address of each check.")]
     Add {
         /// Service name
         #[arg(value_parser = parse::service_name)]
@@ -44,6 +46,8 @@ pub(crate) enum ServiceCommand {
         #[arg(long)]
         persist: bool,
         #[command(flatten)]
+        checks: Box<CheckArgs>,
+        #[command(flatten)]
         target: Target,
     },
     /// Remove an instance from the node and list the remaining instances of its service
@@ -60,4 +64,55 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         target: Target,
     },
+}
+
+// The options apply to all checks of the instance.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("check").multiple(true))]
+pub(crate) struct CheckArgs {
+    /// Health check that requests this HTTP or HTTPS URL; can be repeated
+    #[arg(long, value_name = "URL", group = "check")]
+    check_http: Vec<String>,
+    /// Health check that connects to this address; can be repeated
+    #[arg(long, value_name = "HOST:PORT", group = "check")]
+    check_tcp: Vec<String>,
+    /// Time between the runs of each check [default: 10000]
+    #[arg(long, value_name = "MS", requires = "check")]
+    check_interval_ms: Option<u64>,
+    /// Time limit of each run [default: 5000]
+    #[arg(long, value_name = "MS", requires = "check")]
+    check_timeout_ms: Option<u64>,
+    /// Number of consecutive failures after which a check is down [default: 1]
+    #[arg(long, value_name = "COUNT", requires = "check")]
+    check_failures: Option<u32>,
+    /// Name to send as Host and to expect in the certificate [default: the URL's host]
+    #[arg(long, value_name = "NAME", requires = "check_http")]
+    check_server_name: Option<String>,
+    /// Accept any certificate in HTTPS checks
+    #[arg(long, requires = "check_http")]
+    check_skip_verify: bool,
+}
+
+impl CheckArgs {
+    /// Returns the checks in the form of the HTTP API.
+    pub(crate) fn bodies(&self) -> Vec<CheckBody> {
+        let mut common = CheckBody::default();
+        common.interval_ms = self.check_interval_ms;
+        common.timeout_ms = self.check_timeout_ms;
+        common.failures = self.check_failures;
+        let mut bodies = Vec::new();
+        for url in &self.check_http {
+            let mut body = common.clone();
+            body.http = Some(url.clone());
+            body.server_name.clone_from(&self.check_server_name);
+            body.skip_verify = Some(self.check_skip_verify);
+            bodies.push(body);
+        }
+        for address in &self.check_tcp {
+            let mut body = common.clone();
+            body.tcp = Some(address.clone());
+            bodies.push(body);
+        }
+        bodies
+    }
 }

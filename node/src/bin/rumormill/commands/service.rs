@@ -1,5 +1,4 @@
-//! `rumormill service`: registers, removes and lists services. Health checks can be declared only in a node's
-//! configuration.
+//! `rumormill service`: registers, removes and lists services.
 
 use super::connect::{client, explain, print_json};
 use crate::args::ServiceCommand;
@@ -21,11 +20,13 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             reason,
             ttl_ms,
             persist,
+            checks,
             target,
         } => {
             let (tags, reason) = (tag.into_iter().collect(), reason.unwrap_or_default());
             let mut body = InstanceBody::from(Service { name, health, reason, address, port, tags, ttl_ms });
             (body.id, body.labels, body.persist) = (id, (!label.is_empty()).then_some(label), persist);
+            body.checks = checks.bodies();
             (client(&target)?.register(&body).await, Some(body.name), target)
         }
         ServiceCommand::Remove { name: id, target } => {

@@ -92,6 +92,11 @@ pub(crate) fn known() -> Vec<Key> {
         node("consul", Allowed::Text, None),
         node("consul_datacenter", Allowed::Text, Some(DEFAULT_DATACENTER.into())),
         node("consul_cas", Allowed::Bool, Some(false.into())),
+        node(
+            "check_networks",
+            Allowed::List("networks, such as 10.0.0.0/8, or the word client"),
+            Some(json!([])),
+        ),
         node("join_file", Allowed::Path, None),
         node("page", Allowed::Path, None),
         node("origins", Allowed::List("origins, such as https://gossip.example"), Some(json!([]))),

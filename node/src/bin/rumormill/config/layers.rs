@@ -200,6 +200,7 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
     let lists = [
         ("join", "--join", &args.join),
         ("tags", "--tag", &args.tag),
+        ("check_networks", "--check-networks", &args.check_networks),
         ("origins", "--origins", &args.pages.origins),
         ("hosts", "--hosts", &args.pages.hosts),
     ];

@@ -24,7 +24,7 @@ use rumormill_core::{ConfigError, NodeId, Tags, Tuning};
 use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
 use rumormill_node::dns::Domain;
 use rumormill_node::trust::CertificateFiles;
-use rumormill_node::{HostName, NodeBuilder, Origin, join_address};
+use rumormill_node::{CheckNetwork, HostName, NodeBuilder, Origin, join_address};
 use services::Declared;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -56,6 +56,7 @@ pub(crate) struct Settings {
     pub(crate) consul: Option<String>,
     pub(crate) consul_datacenter: Option<String>,
     pub(crate) consul_cas: bool,
+    pub(crate) check_networks: Vec<CheckNetwork>,
     pub(crate) zone_tag: Option<String>,
     pub(crate) crash_detection: CrashDetection,
     pub(crate) ack_limit: AckLimit,
@@ -198,6 +199,8 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     let pages = Pages { folder: path("page")?, origins: list("origins"), hosts: list("hosts") };
     check_each("origins", &pages.origins, &given, str::parse::<Origin>)?;
     check_each("hosts", &pages.hosts, &given, str::parse::<HostName>)?;
+    let check_networks = list("check_networks");
+    check_each("check_networks", &check_networks, &given, str::parse::<CheckNetwork>)?;
     let tags = list("tags");
     check_each("tags", &tags, &given, read_tag)?;
     let tags: Tags = tags.iter().filter_map(|tag| read_tag(tag).ok()).collect();
@@ -232,6 +235,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         consul: text("consul"),
         consul_datacenter: text("consul_datacenter"),
         consul_cas: given.get("consul_cas").is_some_and(|(value, _)| value == true),
+        check_networks: check_networks.iter().filter_map(|network| network.parse().ok()).collect(),
         zone_tag: text("zone_tag"),
         ack_limit: text("ack_limit").and_then(|word| word.parse().ok()).unwrap_or_default(),
         crash_detection: text("crash_detection").and_then(|word| word.parse().ok()).unwrap_or_default(),

@@ -1,32 +1,19 @@
 //! The `services` setting: the node's services and their health checks.
 //!
-//! A [`Probe`] is constructed only here, so no network input can make a node run a program or probe an
-//! address.
+//! A [`Probe`] is constructed only here, so no network input can make a node run a program or bypass
+//! `check_networks`.
 
 use super::keys::Allowed;
 use crate::args::parse;
-use crate::support::https::{self, Tls};
+use crate::support::input;
 use anyhow::anyhow;
-use hyper::Uri;
 use rumormill_core::membership::instance::INSTANCES_MAX;
 use rumormill_core::membership::metadata::read_tag;
 use rumormill_core::{Instance, Service};
-use rustls::pki_types::ServerName;
+use rumormill_node::checks::{HttpTarget, Schedule, Target, parse_ca};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use std::ops::RangeInclusive;
-use std::time::Duration;
-
-/// Default interval between checks, the same as for Kubernetes probes.
-const INTERVAL_MS: u64 = 10_000;
-
-/// Default timeout of a check. It is long so that a busy service is not reported as down.
-const TIMEOUT_MS: u64 = 5_000;
-
-/// Range of the interval and the timeout. The minimum catches values that were meant as seconds; the maximum
-/// is one day.
-const TIMES_MS: RangeInclusive<u64> = 100..=86_400_000;
 
 /// A configured instance of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,16 +25,12 @@ pub(crate) struct Declared {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Check {
     pub(crate) probe: Probe,
-    pub(crate) interval: Duration,
-    pub(crate) timeout: Duration,
-    /// Number of consecutive failures after which the service is down.
-    pub(crate) failures: u32,
+    pub(crate) schedule: Schedule,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Probe {
-    Http { address: String, url: Uri, tls: Option<Tls> },
-    Tcp(String),
+    Network { target: Target, shows_body: bool },
     Command(Box<[String]>),
 }
 
@@ -72,6 +55,7 @@ struct CheckFields {
     command: Option<CommandLine>,
     ca: Option<String>,
     server_name: Option<String>,
+    output: Option<bool>,
     interval_ms: Option<Whole<0, { u64::MAX }>>,
     timeout_ms: Option<Whole<0, { u64::MAX }>>,
     failures: Option<Whole<1, { u32::MAX as u64 }>>,
@@ -129,69 +113,43 @@ fn declared(id: &str, fields: ServiceFields) -> anyhow::Result<Declared> {
 }
 
 fn check(fields: CheckFields) -> Result<Check, String> {
-    let probe = match (fields.http, fields.tcp, fields.command) {
-        (Some(url), None, None) => http(&url, fields.ca.as_deref(), fields.server_name.as_deref())?,
+    let shows_body = fields.output.unwrap_or(false);
+    let probe = match (&fields.http, &fields.tcp, &fields.command) {
+        (Some(url), None, None) => Probe::Network { target: http(url, &fields)?, shows_body },
         (None, Some(address), None) => {
-            parse::host_and_port(&address).map_err(|why| format!("'tcp': {why}"))?;
-            Probe::Tcp(address)
+            let target = Target::tcp(address).map_err(|why| format!("'tcp': {why}"))?;
+            Probe::Network { target, shows_body }
         }
         (None, None, Some(CommandLine::Line(line))) => {
-            Probe::Command(parse::command(&line).map_err(|why| format!("'command': {why}"))?)
+            Probe::Command(parse::command(line).map_err(|why| format!("'command': {why}"))?)
         }
         (None, None, Some(CommandLine::List(words))) if !words.is_empty() => {
-            Probe::Command(parse::with_home(&words)?)
+            Probe::Command(parse::with_home(words)?)
         }
         _ => return Err("a check needs exactly one of 'http', 'tcp' and 'command'".to_owned()),
     };
-    if (fields.ca.is_some() || fields.server_name.is_some())
-        && !matches!(probe, Probe::Http { tls: Some(_), .. })
-    {
-        return Err("'ca' and 'server_name' require an https:// URL in 'http'".to_owned());
+    let has_http_fields = fields.ca.is_some() || fields.server_name.is_some() || fields.output.is_some();
+    if has_http_fields && fields.http.is_none() {
+        return Err("'ca', 'server_name' and 'output' require 'http'".to_owned());
     }
-    let time = |name: &str, ms: u64| match TIMES_MS.contains(&ms) {
-        true => Ok(Duration::from_millis(ms)),
-        false => Err(format!("'{name}' must be {} to {} milliseconds", TIMES_MS.start(), TIMES_MS.end())),
-    };
-    Ok(Check {
-        probe,
-        interval: time("interval_ms", fields.interval_ms.map_or(INTERVAL_MS, |ms| ms.0))?,
-        timeout: time("timeout_ms", fields.timeout_ms.map_or(TIMEOUT_MS, |ms| ms.0))?,
-        failures: fields.failures.map_or(1, |count| count.0 as u32),
-    })
+    let interval_ms = fields.interval_ms.map(|ms| ms.0);
+    let timeout_ms = fields.timeout_ms.map(|ms| ms.0);
+    let failures = fields.failures.map(|count| count.0 as u32);
+    Ok(Check { probe, schedule: Schedule::new(interval_ms, timeout_ms, failures)? })
 }
 
-fn http(url: &str, ca: Option<&str>, server_name: Option<&str>) -> Result<Probe, String> {
-    let (url, address) = http_url(url).ok_or(
-        "'http' must be a URL like http://127.0.0.1:8080/health; for a password, run curl as a 'command'",
-    )?;
-    if url.scheme_str() == Some("http") {
-        return Ok(Probe::Http { address, url, tls: None });
+fn http(url: &str, fields: &CheckFields) -> Result<Target, String> {
+    let mut http = HttpTarget::new(url);
+    http.server_name.clone_from(&fields.server_name);
+    if let Some(path) = &fields.ca {
+        if !http.is_tls() {
+            return Err("'ca' requires an https:// URL in 'http'".to_owned());
+        }
+        let path = parse::path(path.as_ref()).map_err(|why| format!("'ca': {why}"))?;
+        let certificates = input::read(&path).and_then(|text| parse_ca(&text));
+        http.ca = Some(certificates.map_err(|why| format!("'ca': {}: {why}", path.display()))?);
     }
-    let name = server_name.or(url.host()).unwrap_or_default().trim_matches(['[', ']']);
-    let server_name = ServerName::try_from(name.to_owned()).map_err(|_| {
-        format!(
-            "'{name}' cannot be a name in a certificate; set 'server_name' to a host name or an IP address"
-        )
-    })?;
-    let read = |path: &str| {
-        let path = parse::path(path.as_ref())?;
-        https::read_ca(&path).map_err(|why| format!("{}: {why}", path.display()))
-    };
-    let ca = ca.map(read).transpose().map_err(|why| format!("'ca': {why}"))?;
-    Ok(Probe::Http { address, url, tls: Some(Tls { server_name, ca }) })
-}
-
-/// Parses an HTTP or HTTPS URL, and returns it with its host and port.
-fn http_url(url: &str) -> Option<(Uri, String)> {
-    let url: Uri = url.parse().ok()?;
-    let port = match url.scheme_str()? {
-        "http" => 80,
-        "https" => 443,
-        _ => return None,
-    };
-    let authority = url.authority()?.as_str();
-    let address = if url.host()? == authority { format!("{authority}:{port}") } else { authority.to_owned() };
-    (!address.contains('@') && parse::host_and_port(&address).is_ok()).then_some((url, address))
+    Target::http(http).map_err(|why| format!("'http': {why}"))
 }
 
 #[cfg(test)]
@@ -208,8 +166,8 @@ mod tests {
             (json!({ "command": "a | b" }), "without a shell"),
             (json!({ "command": ["sleep", 1] }), "[0].check.command: it must be a string"),
             (json!({ "tcp": "8080" }), "an address and a port"),
-            (json!({ "http": "https://user:password@a/" }), "curl"),
-            (json!({ "http": "http://a/", "ca": "ca.pem" }), "require an https:// URL"),
+            (json!({ "tcp": "a:1", "output": true }), "require 'http'"),
+            (json!({ "http": "http://a/", "ca": "ca.pem" }), "requires an https:// URL"),
             (json!({ "http": "https://a/", "ca": "none.pem" }), "'ca': none.pem: cannot be read"),
             (json!({ "http": "https://a/", "ca": "Cargo.toml" }), "contains no valid certificate"),
             (json!({ "http": "https://a/", "server_name": "a b" }), "set 'server_name'"),

@@ -13,8 +13,9 @@ use crate::support::key_file::Watched;
 use crate::support::logs::Log;
 use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
-use rumormill_api::NOT_CHECKED;
+use rumormill_api::{InstanceView, NOT_CHECKED};
 use rumormill_core::Address;
+use rumormill_node::checks::reload_system_roots;
 use rumormill_node::consul::{ConsulServer, Pause};
 use rumormill_node::dns::DnsServer;
 use rumormill_node::trust::file::default_path;
@@ -77,6 +78,9 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     }
     builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
     builder = builder.require_seed(settings.require_seed);
+    for network in &settings.check_networks {
+        builder = builder.check_network(*network);
+    }
     for url in &settings.join {
         builder = builder.join(url);
     }
@@ -121,6 +125,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                     leave(&node, &settings, &mut ends).await;
                     break;
                 }
+                reload_system_roots();
                 settings = reload(&args, settings, &node, &log).await;
                 checks.configure(&settings.services, &node).await;
                 watched.poll_now();
@@ -169,12 +174,14 @@ async fn bind_consul(settings: &Settings) -> anyhow::Result<Option<ConsulServer>
     Ok(Some(server.cas(settings.consul_cas)))
 }
 
-/// Ends the pause of the Consul API once the declared services have been checked. Until then they are reported as
+/// Ends the pause of the Consul API once all services have been checked. Until then they are reported as
 /// down, so a proxy would stop using them after every restart of the node.
 async fn resume_after_first_checks(_pause: Pause, node: NodeHandle) {
+    let is_unchecked =
+        |instance: &InstanceView| instance.node == *node.id() && instance.reason == NOT_CHECKED;
     let checked = async {
         let mut changes = node.catalog_changes().await.ok()?;
-        while node.local_instances().await.ok()?.iter().any(|it| it.service.reason == NOT_CHECKED) {
+        while node.catalog().await.ok()?.instances.iter().any(is_unchecked) {
             changes.next().await?;
         }
         Some(())

@@ -3,7 +3,6 @@
 #[macro_use]
 pub(crate) mod output;
 pub(crate) mod exit;
-pub(crate) mod https;
 pub(crate) mod input;
 pub(crate) mod key_file;
 pub(crate) mod logs;

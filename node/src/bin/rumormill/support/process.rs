@@ -29,7 +29,8 @@ pub(crate) struct Program {
 /// The purpose of a program, which determines its standard streams and the fate of its child processes.
 #[derive(Clone, Copy)]
 pub(crate) enum Role<'a> {
-    /// A health check. The start of each output stream is captured, and its process group never outlives it.
+    /// A health check. The start of each output stream is captured, and its process group is killed when it
+    /// ends. If this process receives SIGKILL, a running check continues without its time limit.
     Probe { output_bytes_max: usize },
     /// A command that reads `input` and shares this process's output. It may leave a daemon running.
     Action { input: &'a str },
@@ -104,6 +105,8 @@ impl Program {
         let has_group = match role {
             Role::Probe { .. } => {
                 command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+                // A check must not report to the service manager on behalf of the node.
+                command.env_remove("NOTIFY_SOCKET");
                 true
             }
             Role::Action { .. } => {

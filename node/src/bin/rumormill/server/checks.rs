@@ -1,24 +1,18 @@
 //! Publishes the service instances declared in the node's configuration and runs their health checks.
-//!
-//! A result is published only if it differs from the previous one, so a stable service causes no gossip.
 
-mod probe;
-
-use crate::config::services::{Check, Declared};
+use crate::config::services::{Check, Declared, Probe};
+use crate::support::process::{End, Finished, Program, Role};
 use futures_util::future::{join, join_all};
-use probe::Outcome;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
 use rumormill_core::{Health, Instance};
+use rumormill_node::checks::{Monitor, Outcome, run_declared};
 use rumormill_node::cluster::address_warning;
 use rumormill_node::{InstanceError, NodeHandle};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 use tokio::task::JoinHandle;
 use tokio::task::coop::unconstrained;
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tracing::{error, warn};
 
 /// The declared instances by ID, each with its health check task if it has a check.
@@ -47,7 +41,7 @@ impl Checks {
         {
             let start = |check: Check| {
                 // All checks run immediately, but their later runs are spread over the interval.
-                let second = check.interval * position / count;
+                let second = check.schedule.interval() * position / count;
                 tokio::spawn(run(new.instance.clone(), check, second, node.clone()))
             };
             self.0.insert(new.instance.id.clone(), (new.clone(), new.check.clone().map(start)));
@@ -70,20 +64,35 @@ async fn add(Declared { instance, check }: &Declared, is_changed: bool, node: &N
 
 /// Runs a check immediately, again after `second`, and from then on at its interval.
 async fn run(instance: Instance, check: Check, second: Duration, node: NodeHandle) {
-    let mut ticks = interval_at(Instant::now() + second, check.interval);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut last, mut failures) = (None, 0_u32);
+    let mut monitor = Monitor::new(check.schedule, second);
     loop {
-        let outcome = probe::run(&check).await;
-        failures = if outcome.health == Health::Down { failures.saturating_add(1) } else { 0 };
-        let is_tolerated = last.is_some() && (1..check.failures).contains(&failures);
-        if !is_tolerated
-            && last.as_ref() != Some(&outcome.cause)
-            && register(&instance, outcome.health, &reason(&outcome, OffsetDateTime::now_utc()), &node).await
-        {
-            last = Some(outcome.cause);
+        let report = monitor.next(|| run_once(&check)).await;
+        if !register(&instance, report.health, &report.reason, &node).await {
+            monitor.forget_report();
         }
-        ticks.tick().await;
+    }
+}
+
+async fn run_once(check: &Check) -> Outcome {
+    match &check.probe {
+        Probe::Network { target, shows_body } => {
+            run_declared(target, check.schedule.timeout(), *shows_body).await
+        }
+        Probe::Command(words) => run_command(words, check.schedule.timeout()).await,
+    }
+}
+
+async fn run_command(words: &[String], limit: Duration) -> Outcome {
+    let role = Role::Probe { output_bytes_max: TEXT_BYTES_MAX };
+    let Finished { end, output } =
+        match Program::new(words).run(role, Some(limit), std::future::pending()).await {
+            Ok(finished) => finished,
+            Err(error) => return Outcome::new(Health::Down, format!("{error:#}")),
+        };
+    match end {
+        End::Exited(status) if status.success() => Outcome::new(Health::Up, status.to_string()),
+        End::Exited(status) => Outcome::new(Health::Down, status.to_string()).with_output(output),
+        End::TimedOut(_) | End::Cancelled => Outcome::timed_out(limit).with_output(output),
     }
 }
 
@@ -98,30 +107,5 @@ async fn register(instance: &Instance, health: Health, reason: &str, node: &Node
             error!(target: "rumormill::checks", service = instance.id, %why, "failed to publish the service");
             false
         }
-    }
-}
-
-/// Formats `outcome` as a valid health reason: a single line without control characters, truncated to the
-/// size limit.
-fn reason(outcome: &Outcome, now: OffsetDateTime) -> String {
-    let time = now.truncate_to_second().format(&Rfc3339).unwrap_or_default();
-    let colon = if outcome.output.trim().is_empty() { "" } else { ":" };
-    let text = format!("since {time}: {}{colon} {}", outcome.cause, outcome.output);
-    let mut line = text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ");
-    line.truncate(line.floor_char_boundary(TEXT_BYTES_MAX));
-    line
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rumormill_core::Service;
-
-    #[test]
-    fn arbitrary_output_yields_valid_reason() {
-        let outcome = Outcome { health: Health::Down, cause: "failed".into(), output: "é\0\n".repeat(200) };
-        let reason = reason(&outcome, OffsetDateTime::UNIX_EPOCH);
-        assert!(reason.starts_with("since 1970-01-01T00:00:00Z: failed: é é"), "{reason}");
-        assert_eq!(Service::new("a").with_health(Health::Down, &reason).check(), Ok(()));
     }
 }

@@ -1,0 +1,17 @@
+//! Runs HTTP and TCP health checks, for instances that are declared in a configuration or registered through an API.
+//!
+//! A [`Monitor`] repeats a check and reports the changes of its result. Nothing here can start a program: the binary
+//! supplies command checks itself.
+
+pub(crate) mod target;
+pub(crate) mod policy;
+pub(crate) mod monitor;
+pub(crate) mod probe;
+mod lookup;
+mod http;
+mod tls;
+
+pub use monitor::{Monitor, Outcome, Report, Schedule};
+pub use probe::run_declared;
+pub use target::{HttpTarget, Target};
+pub use tls::{parse_ca, reload_system_roots};

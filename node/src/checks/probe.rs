@@ -1,0 +1,110 @@
+//! Runs an HTTP or TCP check once. No connection outlives the run, even if it times out.
+
+use super::http::{self, Response};
+use super::monitor::Outcome;
+use super::policy::{CheckPolicy, Forbidden, Requester};
+use super::target::Target;
+use super::{lookup, tls};
+use crate::net::resolver;
+use rumormill_core::Health;
+use std::error::Error;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// The source of a check, which determines its restrictions.
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Declared { shows_body: bool },
+    Registered { policy: &'a CheckPolicy, requester: Requester },
+}
+
+/// Runs a check from the node's configuration. With `shows_body`, a failure includes the start of the response.
+pub async fn run_declared(target: &Target, limit: Duration, shows_body: bool) -> Outcome {
+    run(target, limit, Source::Declared { shows_body }).await
+}
+
+/// Runs a check that a client has registered, on the addresses that `policy` allows.
+pub(crate) async fn run_registered(
+    target: &Target,
+    limit: Duration,
+    policy: &CheckPolicy,
+    requester: Requester,
+) -> Outcome {
+    run(target, limit, Source::Registered { policy, requester }).await
+}
+
+async fn run(target: &Target, limit: Duration, source: Source<'_>) -> Outcome {
+    // The lookup has its own time limit, because a slow name server does not mean that the service is down.
+    let mut outcome = match resolve(target, source).await {
+        Ok(addresses) => match timeout(limit, exchange(target, &addresses, source)).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(cause)) => Outcome::new(Health::Down, cause),
+            Err(_) => Outcome::timed_out(limit),
+        },
+        Err(why) => Outcome::new(Health::Down, format!("cannot connect to {}: {why}", target.address())),
+    };
+    if target.http.is_some() {
+        outcome.cause = format!("{} ({target})", outcome.cause);
+    }
+    outcome
+}
+
+/// Returns the addresses to which the check may connect.
+async fn resolve(target: &Target, source: Source<'_>) -> Result<Vec<SocketAddr>, String> {
+    let Source::Registered { policy, requester } = source else {
+        return resolver::look_up(&target.host, target.port).await.map_err(|error| error.to_string());
+    };
+    policy.check_host(&target.host, requester).map_err(|error| error.to_string())?;
+    let mut allowed = Vec::new();
+    let mut refusal = Forbidden::Unlisted;
+    for address in lookup::resolve(&target.host).await? {
+        match policy.check_address(address, requester) {
+            Ok(()) => allowed.push(SocketAddr::new(address.to_canonical(), target.port)),
+            Err(forbidden) => refusal = forbidden,
+        }
+    }
+    if allowed.is_empty() { Err(refusal.to_string()) } else { Ok(allowed) }
+}
+
+async fn exchange(target: &Target, addresses: &[SocketAddr], source: Source<'_>) -> Result<Outcome, String> {
+    let connected = TcpStream::connect(addresses).await;
+    let stream = connected.map_err(|error| format!("cannot connect to {}: {error}", target.address()))?;
+    let Some(http) = &target.http else { return Ok(Outcome::new(Health::Up, "connected".to_owned())) };
+    let request = http.request()?;
+    let response = if http.is_tls() {
+        let is_declared = matches!(source, Source::Declared { .. });
+        // The state of a TLS connection is large, and most checks do not need it.
+        let stream = Box::pin(tls::connect(stream, &target.host, http, is_declared)).await?;
+        Box::pin(http::send(request, stream)).await
+    } else {
+        http::send(request, stream).await
+    };
+    match response {
+        Ok(response) => Ok(interpret(&response, source)),
+        Err(error) => {
+            Err(error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
+        }
+    }
+}
+
+fn interpret(response: &Response, source: Source<'_>) -> Outcome {
+    let status = response.status.as_u16();
+    let cause = format!("HTTP {status}");
+    let outcome = match (status, source) {
+        (200..300, _) | (300..400, Source::Declared { .. }) => return Outcome::new(Health::Up, cause),
+        // A client of Consul expects the health of the redirect's destination, which is unknown.
+        (300..400, Source::Registered { .. }) => {
+            Outcome::new(Health::Down, format!("{cause}: redirects are not followed; register the final URL"))
+        }
+        (429, _) => Outcome::new(Health::Degraded, cause),
+        _ => Outcome::new(Health::Down, cause),
+    };
+    match source {
+        Source::Declared { shows_body: true } => {
+            outcome.with_output(String::from_utf8_lossy(&response.body_start).into_owned())
+        }
+        _ => outcome,
+    }
+}

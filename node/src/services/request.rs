@@ -1,0 +1,95 @@
+//! Converts the checks in a request into definitions, and applies the node's rules for network checks.
+
+use super::check::{Api, CHECK_PREFIX, Definition, INTERVAL_MS_MIN, Kind, NetworkCheck};
+use crate::checks::monitor::Schedule;
+use crate::checks::policy::{CheckPolicy, Forbidden, Requester};
+use crate::checks::target::{HttpTarget, Target};
+use rumormill_api::CheckBody;
+use std::sync::Arc;
+
+/// The IDs under which the Consul API shows a node's status and maintenance.
+pub(crate) const SERF_CHECK: &str = "serfHealth";
+pub(crate) const NODE_MAINTENANCE_CHECK: &str = "_node_maintenance";
+pub(crate) const MAINTENANCE_PREFIX: &str = "_service_maintenance:";
+
+/// The reason that a check was rejected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CheckError {
+    #[error("invalid check: {0}")]
+    Invalid(String),
+    #[error("cannot register a check of {address}: {cause}")]
+    Forbidden { address: String, cause: Forbidden },
+}
+
+impl From<String> for CheckError {
+    fn from(why: String) -> Self {
+        Self::Invalid(why)
+    }
+}
+
+/// A client that registers checks, and the rules that apply to it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Registrant<'a> {
+    pub(crate) policy: &'a CheckPolicy,
+    pub(crate) requester: Requester,
+}
+
+impl Registrant<'_> {
+    /// Creates a network check. The addresses of a host name are verified at each connection instead of here.
+    pub(crate) fn network_check(self, target: Target, schedule: Schedule) -> Result<Kind, CheckError> {
+        target.check_limits()?;
+        if let Err(cause) = self.policy.check_host(&target.host, self.requester) {
+            return Err(CheckError::Forbidden { address: target.address(), cause });
+        }
+        Ok(Kind::Network(Arc::new(NetworkCheck { target, schedule, requester: self.requester })))
+    }
+
+    /// Converts the checks of a native registration.
+    pub(crate) fn native_checks(
+        self,
+        instance_id: &str,
+        bodies: &[CheckBody],
+    ) -> Result<Vec<Definition>, CheckError> {
+        let mut definitions = Vec::new();
+        for (body, number) in bodies.iter().zip(1..) {
+            let id = body.id.clone().unwrap_or_else(|| format!("{CHECK_PREFIX}{instance_id}:{number}"));
+            check_id(&id)?;
+            definitions.push(Definition::new(id, self.native_kind(body)?, Api::Native));
+        }
+        Ok(definitions)
+    }
+
+    fn native_kind(self, body: &CheckBody) -> Result<Kind, CheckError> {
+        let invalid = |why: &str| Err(CheckError::Invalid(why.to_owned()));
+        if body.http.is_none() && (body.server_name.is_some() || body.skip_verify.is_some()) {
+            return invalid("'server_name' and 'skip_verify' require 'http'");
+        }
+        let has_schedule = body.interval_ms.is_some() || body.timeout_ms.is_some() || body.failures.is_some();
+        let target = match (&body.http, &body.tcp, body.ttl_ms) {
+            (Some(url), None, None) => {
+                let mut http = HttpTarget::new(url);
+                http.server_name.clone_from(&body.server_name);
+                http.skip_verify = body.skip_verify.unwrap_or(false);
+                Target::http(http).map_err(|why| format!("'http': {why}"))?
+            }
+            (None, Some(address), None) => Target::tcp(address).map_err(|why| format!("'tcp': {why}"))?,
+            (None, None, Some(_)) if has_schedule => {
+                return invalid("'interval_ms', 'timeout_ms' and 'failures' require 'http' or 'tcp'");
+            }
+            (None, None, Some(ttl_ms)) => return Ok(Kind::Ttl { ttl_ms }),
+            _ => return invalid("a check needs exactly one of 'http', 'tcp' and 'ttl_ms'"),
+        };
+        if body.interval_ms.is_some_and(|interval_ms| interval_ms < INTERVAL_MS_MIN) {
+            return invalid(&format!("'interval_ms' must be at least {INTERVAL_MS_MIN}"));
+        }
+        self.network_check(target, Schedule::new(body.interval_ms, body.timeout_ms, body.failures)?)
+    }
+}
+
+/// Rejects the IDs of the checks that the node maintains itself.
+pub(crate) fn check_id(id: &str) -> Result<(), CheckError> {
+    if matches!(id, SERF_CHECK | NODE_MAINTENANCE_CHECK) || id.starts_with(MAINTENANCE_PREFIX) {
+        return Err(CheckError::Invalid(format!("the ID '{id}' is reserved; use another one")));
+    }
+    Ok(())
+}

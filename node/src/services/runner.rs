@@ -1,0 +1,118 @@
+//! Drives the registry: runs its timers and its network checks, and passes their results to it.
+//!
+//! Each check has its own task, so one that hangs delays nothing else. The driver receives only changed results.
+
+use super::table::Job;
+use crate::checks::monitor::{Monitor, Report};
+use crate::checks::probe;
+use crate::handle::NodeHandle;
+use crate::runtime::store_driver::StoreDriver;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, mpsc};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::sleep;
+
+/// Minimum time between the first runs of two checks. It spreads restored checks over their interval, and limits
+/// the connections that a client can cause by replacing checks.
+const START_GAP: Duration = Duration::from_millis(2);
+
+/// Minimum time between two updates of the registry. Results that change together share one gossip message.
+const BATCH_GAP: Duration = Duration::from_millis(20);
+
+/// Maximum number of results in one update.
+const BATCH_MAX: usize = 256;
+
+/// Maximum time between two readings of the clock while a timer runs. tokio's clock stops during system suspend.
+const SLEEP_MAX: Duration = Duration::from_secs(1);
+
+struct JobReport {
+    number: u64,
+    check_id: String,
+    report: Report,
+}
+
+/// The work that the registry requires.
+struct Plan {
+    jobs_revision: u64,
+    /// `None` if the jobs are unchanged.
+    jobs: Option<BTreeMap<u64, Job>>,
+    /// The time until the next timer.
+    wait: Option<Duration>,
+}
+
+/// Runs until the node stops. Its checks then stop too.
+pub(crate) async fn run(node: NodeHandle) {
+    let (sender, mut receiver) = mpsc::channel(BATCH_MAX);
+    let start_turn = Arc::new(Mutex::new(()));
+    let mut tasks = JoinSet::new();
+    let mut running: BTreeMap<u64, AbortHandle> = BTreeMap::new();
+    let mut jobs_revision = 0;
+    let mut reports = Vec::new();
+    while let Ok(plan) = node.call(move |driver| update(driver, reports, jobs_revision)).await {
+        jobs_revision = plan.jobs_revision;
+        if let Some(jobs) = plan.jobs {
+            for (_, task) in running.extract_if(.., |number, _| !jobs.contains_key(number)) {
+                task.abort();
+            }
+            for (number, job) in jobs {
+                let start =
+                    || tasks.spawn(monitor(number, job, start_turn.clone(), sender.clone(), node.clone()));
+                running.entry(number).or_insert_with(start);
+            }
+        }
+        while tasks.try_join_next().is_some() {}
+
+        let timer = sleep(plan.wait.unwrap_or_default().min(SLEEP_MAX));
+        sleep(BATCH_GAP).await;
+        reports = Vec::new();
+        tokio::select! {
+            biased;
+            () = node.0.caller.ended() => return,
+            _ = receiver.recv_many(&mut reports, BATCH_MAX) => {}
+            () = node.0.registry_changed.notified() => {}
+            () = timer, if plan.wait.is_some() => {}
+        }
+    }
+}
+
+fn update(driver: &mut StoreDriver, reports: Vec<JobReport>, known_revision: u64) -> Plan {
+    let now = driver.now();
+    let registry = &mut driver.registry;
+    for JobReport { number, check_id, report } in reports {
+        registry.handle_result(&check_id, number, report.health, &report.reason, now);
+    }
+    registry.table.handle_timeout(now);
+    registry.publish(&mut driver.engine, now);
+    let jobs_revision = registry.table.revisions().jobs;
+    Plan {
+        jobs_revision,
+        jobs: (jobs_revision != known_revision).then(|| registry.table.jobs()),
+        wait: registry.table.deadline().map(|at| Duration::from_micros(at.since(now).as_micros())),
+    }
+}
+
+async fn monitor(
+    number: u64,
+    job: Job,
+    start_turn: Arc<Mutex<()>>,
+    reports: mpsc::Sender<JobReport>,
+    node: NodeHandle,
+) {
+    let turn = start_turn.lock().await;
+    sleep(START_GAP).await;
+    drop(turn);
+
+    let check = &*job.network;
+    let run = || {
+        probe::run_registered(&check.target, check.schedule.timeout(), &node.0.check_policy, check.requester)
+    };
+    let mut monitor = Monitor::new(check.schedule, check.schedule.interval());
+    loop {
+        let report = monitor.next(run).await;
+        if reports.send(JobReport { number, check_id: job.check_id.clone(), report }).await.is_err() {
+            return;
+        }
+    }
+}
