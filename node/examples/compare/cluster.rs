@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
@@ -63,22 +64,35 @@ pub(crate) struct Cluster {
     ports: Vec<Ports>,
     /// Rumormill's `Authorization` header.
     authorization: Option<String>,
+    /// Additional environment variables for the nodes.
+    settings: Vec<(&'static str, String)>,
     nodes: [Option<Child>; 3],
 }
 
 impl Cluster {
     /// Prepares a cluster. Only Rumormill can run without data directories.
     pub(crate) fn new(system: System, program: &Path, has_disks: bool) -> Result<Self> {
+        static CREATED: AtomicU32 = AtomicU32::new(0);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
         // The temporary directory may be in memory, where syncing a file costs nothing.
         let directory =
-            std::env::current_exe()?.with_file_name(format!("compare-{}-{system:?}", std::process::id()));
+            std::env::current_exe()?.with_file_name(format!("compare-{}-{number}", std::process::id()));
         fs::create_dir(&directory)?;
         let listeners = (0..9).map(|_| TcpListener::bind((HOST, 0))).collect::<Result<Vec<_>, _>>()?;
         let port = |index: usize| listeners[index].local_addr().expect("a bound socket").port();
         let ports =
             (0..3).map(|at| Ports { client: port(at), raft: port(3 + at), serf: port(6 + at) }).collect();
         let (program, nodes) = (std::path::absolute(program)?, Default::default());
-        let mut cluster = Self { system, program, directory, has_disks, ports, authorization: None, nodes };
+        let mut cluster = Self {
+            system,
+            program,
+            directory,
+            has_disks,
+            ports,
+            authorization: None,
+            settings: Vec::new(),
+            nodes,
+        };
         if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged) {
             stdout(cluster.command().arg("keygen"))?;
             let token = stdout(cluster.command().args(["token", "--role", "write"]))?;
@@ -88,7 +102,7 @@ impl Cluster {
     }
 
     /// Returns a command whose environment cannot point it at the user's own configuration or cluster.
-    fn command(&self) -> Command {
+    pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         command.env_clear().env("HOME", &self.directory).env("XDG_CONFIG_HOME", &self.directory);
         command.current_dir(&self.directory).stdin(Stdio::null());
@@ -99,10 +113,31 @@ impl Cluster {
         self.ports[node].client
     }
 
+    /// Starts one Rumormill node that also serves the Consul API and DNS, and waits until it is ready.
+    pub(crate) async fn single(program: &Path, settings: &[(&'static str, String)]) -> Result<Self> {
+        let mut cluster = Self::new(System::Plain, program, false)?;
+        cluster.settings = settings.to_vec();
+        cluster.settings.push(("RUMORMILL_CONSUL", format!("{HOST}:{}", cluster.port_for("/v1/"))));
+        cluster.settings.push(("RUMORMILL_DNS", format!("{HOST}:{}", cluster.ports[0].serf)));
+        cluster.start(0)?;
+        cluster.first_write(0).await?;
+        Ok(cluster)
+    }
+
+    /// Returns the port on which a [single](Self::single) node serves `path`.
+    pub(crate) fn port_for(&self, path: &str) -> u16 {
+        if path.starts_with("/v1/") { self.ports[0].raft } else { self.ports[0].client }
+    }
+
+    pub(crate) fn read_token(&self) -> Result<String> {
+        Ok(stdout(self.command().args(["token", "--role", "read"]))?.trim().to_owned())
+    }
+
     pub(crate) fn start(&mut self, node: usize) -> Result<()> {
         let (name, ports, first) = (format!("n{node}"), self.ports[node], self.ports[0]);
         let url = |port| format!("http://{HOST}:{port}");
         let mut command = self.command();
+        command.envs(self.settings.clone());
         match self.system {
             System::Plain | System::WithoutHistory | System::Acknowledged => {
                 command.args(["run", "--name", &name, "--listen", &format!("{HOST}:{}", ports.client)]);
@@ -155,7 +190,7 @@ impl Cluster {
         }
     }
 
-    fn request(&self, method: &str, path: &str, body: String) -> Request {
+    pub(crate) fn request(&self, method: &str, path: &str, body: String) -> Request {
         let mut request = hyper::Request::builder().method(method).uri(path).header("host", HOST);
         if let Some(authorization) = &self.authorization {
             request = request.header("authorization", authorization);
@@ -235,11 +270,19 @@ impl Cluster {
 
     /// Returns the node's resident memory, in millions of bytes.
     pub(crate) fn resident_mb(&self, node: usize) -> Result<f64> {
-        let pid = self.nodes[node].as_ref().context("the node is not running")?.id();
-        let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB"));
-        Ok(kib.context("the process has no VmRSS")?.parse::<f64>()? * 1_024.0 / 1e6)
+        Ok(memory_bytes(self.pid(node)?, "VmRSS:")? as f64 / 1e6)
     }
+
+    pub(crate) fn pid(&self, node: usize) -> Result<u32> {
+        Ok(self.nodes[node].as_ref().context("the node is not running")?.id())
+    }
+}
+
+/// Returns a size from the status file of a process.
+pub(crate) fn memory_bytes(pid: u32, field: &str) -> Result<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let kib = status.lines().find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB"));
+    Ok(kib.with_context(|| format!("the process has no {field}"))?.parse::<u64>()? * 1_024)
 }
 
 impl Drop for Cluster {
@@ -250,7 +293,7 @@ impl Drop for Cluster {
 }
 
 /// Returns a key of 16 bytes.
-fn key(number: u64) -> String {
+pub(crate) fn key(number: u64) -> String {
     format!("key/{number:012}")
 }
 

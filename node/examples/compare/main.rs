@@ -1,16 +1,20 @@
 //! Benchmarks three-node clusters of Rumormill, etcd and Consul with the same load, and prints the results as
 //! Markdown. `cargo xtask bench servers` runs it.
 //!
-//! Usage: `compare RUMORMILL [--quick | --history]`, where `RUMORMILL` is the path of the binary to measure. etcd
+//! Usage: `compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER]`, where `RUMORMILL` is the path of the binary to measure. etcd
 //! and Consul are taken from `PATH`. All clusters listen only on loopback. `--history` compares Rumormill with and
-//! without its history instead.
+//! without its history instead. `--memory` and `--stalls` measure the cost of large reads, and `--reads` compares the read
+//! throughput with that of the binary `OTHER`.
 
 mod cluster;
 mod load;
+mod memory;
+mod reader;
+mod stalls;
 
 use anyhow::{Context, Result, ensure};
 use cluster::{Cluster, System};
-use load::{Connection, Limit, Load};
+use load::{Connection, Limit, Load, Request};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -46,7 +50,14 @@ async fn main() -> Result<()> {
         [program] => (PathBuf::from(program), false),
         [program, flag] if flag == "--quick" => (PathBuf::from(program), true),
         [program, flag] if flag == "--history" => return history_cost(Path::new(program)).await,
-        _ => anyhow::bail!("usage: compare RUMORMILL [--quick | --history]"),
+        [program, flag] if flag == "--memory" => return memory::run(Path::new(program)).await,
+        [program, flag] if flag == "--stalls" => return stalls::run(Path::new(program)).await,
+        [program, flag, other] if flag == "--reads" => {
+            return read_rates(Path::new(program), Path::new(other)).await;
+        }
+        _ => anyhow::bail!(
+            "usage: compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER]"
+        ),
     };
     let (rounds, seconds, keys) = if is_quick { (1, 2, 100_000) } else { (3, 5, 1_000_000) };
     let mut systems = vec![(System::Plain, rumormill.clone()), (System::Acknowledged, rumormill.clone())];
@@ -84,8 +95,11 @@ async fn history_cost(program: &Path) -> Result<()> {
     let systems = [System::WithoutHistory, System::Plain];
     let (mut without, mut with) = (0.0, 0.0);
     for round in 1..=HISTORY_ROUNDS {
-        let rates =
-            alternate([started(systems[0], program).await?, started(systems[1], program).await?]).await?;
+        let rates = alternate(
+            [started(systems[0], program).await?, started(systems[1], program).await?],
+            Cluster::write,
+        )
+        .await?;
         eprintln!("round {round} of {HISTORY_ROUNDS}: {rates:.0?} writes per second");
         without += rates[0] / f64::from(HISTORY_ROUNDS);
         with += rates[1] / f64::from(HISTORY_ROUNDS);
@@ -99,13 +113,28 @@ async fn history_cost(program: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the mean writes per second of two clusters. They take short turns, because the machine's speed drifts.
-async fn alternate(clusters: [Cluster; 2]) -> Result<[f64; 2]> {
+/// Prints the reads per second of two binaries.
+async fn read_rates(program: &Path, other: &Path) -> Result<()> {
+    let clusters = [Cluster::single(program, &[]).await?, Cluster::single(other, &[]).await?];
+    for cluster in &clusters {
+        Load::run(cluster.port(0), CONNECTIONS, Limit::Requests(KEYS), |number| cluster.write(number))
+            .await?;
+    }
+    let [rate, other_rate] = alternate(clusters, Cluster::read).await?;
+    let change = (rate / other_rate - 1.0) * 100.0;
+    println!("Reads per second: {rate:.0}, against {other_rate:.0} with the other binary ({change:+.1} %).");
+    Ok(())
+}
+
+/// Returns the mean requests per second of two clusters. They take short turns, because the machine's speed drifts.
+async fn alternate(clusters: [Cluster; 2], request: fn(&Cluster, u64) -> Request) -> Result<[f64; 2]> {
     let mut rates = [0.0; 2];
     for _ in 0..HISTORY_TURNS {
         for (cluster, rate) in clusters.iter().zip(&mut rates) {
-            let (limit, write) = (Limit::Time(Duration::from_secs(2)), |number| cluster.write(number % KEYS));
-            let load = Load::run(cluster.port(0), CONNECTIONS, limit, write).await?;
+            let limit = Limit::Time(Duration::from_secs(2));
+            let load =
+                Load::run(cluster.port(0), CONNECTIONS, limit, |number| request(cluster, number % KEYS))
+                    .await?;
             *rate += load.per_second() / f64::from(HISTORY_TURNS);
             // Let the nodes finish their disk writes.
             sleep(Duration::from_millis(300)).await;
