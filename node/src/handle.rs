@@ -7,6 +7,7 @@ use crate::history::saver::Rewritten;
 use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
 use crate::net::discovery;
 use crate::observability::log::LogControl;
+use crate::runtime::budget::{Budget, UnsentResponses};
 use crate::runtime::convert::{self, Entry, plain};
 use crate::runtime::disk::{DiskWatch, FlushError};
 use crate::runtime::driver::ExitReason;
@@ -128,6 +129,9 @@ pub(crate) struct Inner {
     pub(crate) local: SocketAddr,
     pub(crate) zone_tag: String,
     pub(crate) caller: StoreCaller,
+    /// The budget for pages that contain a large set.
+    pub(crate) large_pages: Budget,
+    pub(crate) unsent_responses: UnsentResponses,
     pub(crate) acceptor: crate::runtime::driver::Acceptor,
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
     pub(crate) page: Option<std::path::PathBuf>,

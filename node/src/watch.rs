@@ -4,7 +4,8 @@
 //! one. The subscriptions themselves are implemented in `events`.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::{Start, Subscription};
+use crate::observability::events::Start;
+use crate::observability::subscription::Subscription;
 use crate::read::{Feed, Reader};
 use crate::runtime::convert::{KeyEvent, plain};
 use futures_util::Stream;

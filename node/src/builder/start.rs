@@ -19,6 +19,7 @@ use crate::net::address::{GOSSIP_PATH, check_reach, is_link_local, join_address}
 use crate::net::discovery;
 use crate::observability::events::Events;
 use crate::os::{cgroup, rlimit};
+use crate::runtime::budget::{self, Budget, UnsentResponses};
 use crate::runtime::capacity::Capacity;
 use crate::runtime::clock::{Clock, first_writer};
 use crate::runtime::disk::CommitTask;
@@ -169,7 +170,8 @@ impl NodeBuilder {
         if let Some(timeout) = self.sync_timeout {
             engine.set_sync_timeout(crate::write::micros(timeout));
         }
-        let mut events = Events::new(&engine, traces_always, clock.now());
+        let budget_bytes = budget::size(capacity.memory_max);
+        let mut events = Events::new(&engine, traces_always, budget_bytes, clock.now());
         events.proofs = proofs.clone();
         let gate = events.gate.subscribe();
         events.note(TraceEvent::Started { generation }, clock.now());
@@ -215,6 +217,8 @@ impl NodeBuilder {
             local,
             zone_tag,
             caller,
+            large_pages: Budget::new(budget_bytes),
+            unsent_responses: UnsentResponses::new(budget_bytes),
             acceptor: acceptor.clone(),
             page: self.page,
             ending,

@@ -3,6 +3,7 @@
 use super::index::{self, Index, Mismatches};
 use super::listing::Listing;
 use crate::read::{Interrupted, Reader};
+use crate::runtime::budget::{Budget, Reservation};
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -26,7 +27,28 @@ enum Content {
     Streamed(Listing),
 }
 
+/// The latest answer to a blocking query.
+#[derive(Debug)]
+pub(super) struct CachedAnswer {
+    pub(super) fingerprint: u32,
+    /// `None` if the answer did not fit in the budget. Each request then evaluates the query again.
+    pub(super) answer: Option<Answer>,
+    _reservation: Option<Reservation>,
+}
+
 impl Answer {
+    pub(super) fn into_cached(self, budget: &Budget) -> CachedAnswer {
+        let reservation = budget.try_reserve(match &self.content {
+            Content::Json(body) | Content::Raw(body) => body.len(),
+            Content::NotFound | Content::Streamed(_) => 0,
+        });
+        CachedAnswer {
+            fingerprint: self.fingerprint,
+            answer: reservation.is_some().then_some(self),
+            _reservation: reservation,
+        }
+    }
+
     /// Returns a JSON answer whose fingerprint covers the whole body.
     pub(super) fn at(path: &str, body: &Value) -> Self {
         let body = body.to_string();

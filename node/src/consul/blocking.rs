@@ -3,7 +3,7 @@
 //! Requests with an equal query share a [`Watcher`]. Its task evaluates the query after each relevant change, and wakes
 //! the requests only if the fingerprint differs. Nothing runs while nothing changes.
 
-use super::answer::Answer;
+use super::answer::{Answer, CachedAnswer};
 use super::context::Context;
 use super::duration;
 use super::error::Error;
@@ -12,7 +12,8 @@ use super::params::Params;
 use super::query::Query;
 use crate::http::quota::{Permit, Quota};
 use crate::read::{Interrupted, Reader};
-use crate::trust::Credential;
+use crate::runtime::budget::Budget;
+use crate::trust::{Credential, Scope};
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::StreamExt;
@@ -41,6 +42,8 @@ pub(super) struct Blocking {
     /// One permit for each request that may wait.
     permits: Arc<Quota>,
     blocked_max: usize,
+    /// The memory for the latest answers of all watchers.
+    cache: Budget,
     mismatches: Arc<Mismatches>,
 }
 
@@ -48,9 +51,10 @@ pub(super) struct Blocking {
 struct Watchers(Mutex<HashMap<Query, Arc<Watcher>>>);
 
 struct Watcher {
+    cache: Budget,
     query: Query,
     /// The latest result. Each request holds a receiver.
-    latest: watch::Sender<Option<Answer>>,
+    latest: watch::Sender<Option<CachedAnswer>>,
     /// The start time of the evaluation that produced `latest`. The lock is held during an evaluation.
     evaluated_at: sync::Mutex<Option<Instant>>,
 }
@@ -64,6 +68,7 @@ struct Blocked<'a> {
 impl Blocking {
     pub(super) fn new(context: Arc<Context>, blocked_max: usize) -> Self {
         Self {
+            cache: Budget::new(context.node.0.large_pages.bytes_max),
             context,
             watchers: Arc::default(),
             permits: Quota::new(blocked_max),
@@ -121,7 +126,8 @@ impl Blocking {
         let (watcher, mut latest) = self.subscribe(query, reader).await?;
         // The watcher's task may lag behind, and a client must never receive data older than its last read.
         watcher.refresh(&self.context, arrived).await?;
-        let differs = |answer: &Option<Answer>| answer.as_ref().is_some_and(|it| it.fingerprint != known);
+        let differs =
+            |answer: &Option<CachedAnswer>| answer.as_ref().is_some_and(|it| it.fingerprint != known);
         if differs(&latest.borrow()) {
             sleep(OUTDATED_DELAY).await;
         }
@@ -138,7 +144,11 @@ impl Blocking {
                 }
             }
         }
-        Ok(latest.borrow().clone().expect("the query has been evaluated"))
+        let cached = latest.borrow().as_ref().and_then(|cached| cached.answer.clone());
+        match cached {
+            Some(answer) => Ok(answer),
+            None => watcher.query.evaluate(&self.context, reader).await,
+        }
     }
 
     /// Returns the watcher for a query, starting it if necessary, and a receiver that keeps it running.
@@ -146,15 +156,19 @@ impl Blocking {
         &self,
         query: Query,
         reader: &Reader,
-    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<Answer>>), Interrupted> {
+    ) -> Result<(Arc<Watcher>, watch::Receiver<Option<CachedAnswer>>), Interrupted> {
         if let Some(watcher) = self.watchers.lock().get(&query) {
             return Ok((watcher.clone(), watcher.latest.subscribe()));
         }
         let changes = query.changes(reader).await?;
         let mut watchers = self.watchers.lock();
         let watcher = watchers.entry(query.clone()).or_insert_with(|| {
-            let watcher =
-                Watcher { query, latest: watch::Sender::new(None), evaluated_at: sync::Mutex::new(None) };
+            let watcher = Watcher {
+                cache: self.cache.clone(),
+                query,
+                latest: watch::Sender::new(None),
+                evaluated_at: sync::Mutex::new(None),
+            };
             let watcher = Arc::new(watcher);
             tokio::spawn(watcher.clone().run(changes, self.context.clone(), self.watchers.clone()));
             watcher
@@ -214,12 +228,14 @@ impl Watcher {
         }
         let started = Instant::now();
         // Clients with different tokens share the result. The query names only keys that all of them may read.
-        let reader = Reader::unrestricted(&context.node);
+        let reader = Reader::new(context.node.clone(), Scope::ALL, None);
         let answer = self.query.evaluate(context, &reader).await?;
         *evaluated_at = Some(started);
         self.latest.send_if_modified(|latest| {
             let fingerprint = answer.fingerprint;
-            latest.replace(answer).is_none_or(|previous| previous.fingerprint != fingerprint)
+            latest
+                .replace(answer.into_cached(&self.cache))
+                .is_none_or(|previous| previous.fingerprint != fingerprint)
         });
         Ok(())
     }

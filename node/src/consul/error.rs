@@ -3,6 +3,7 @@
 use crate::handle::Stopped;
 use crate::http::frontend::{Rejection, status_of};
 use crate::read::Interrupted;
+use crate::runtime::budget::OverBudget;
 use crate::trust::Invalidated;
 use crate::write::ChangeError;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -75,7 +76,14 @@ impl From<Interrupted> for Error {
         match error {
             Interrupted::Stopped(error) => error.into(),
             Interrupted::Invalidated(reason) => reason.into(),
+            Interrupted::Overrun => Self::new(StatusCode::TOO_MANY_REQUESTS, error.to_string()),
         }
+    }
+}
+
+impl From<OverBudget> for Error {
+    fn from(error: OverBudget) -> Self {
+        Self::new(StatusCode::TOO_MANY_REQUESTS, error.to_string())
     }
 }
 

@@ -10,7 +10,7 @@ use super::{agent, keys, registration, unsupported};
 use crate::http::frontend::{Frontend, Reach};
 use crate::http::requester;
 use crate::observability::log::warn_once;
-use crate::read::Reader;
+use crate::read::{Reader, admit_response};
 use crate::runtime::gate::Need;
 use crate::trust::{Credential, while_valid};
 use axum::Json;
@@ -101,7 +101,8 @@ impl Handler {
 
     /// Responds to a read, unless the credential becomes invalid while the request is blocked.
     async fn read(&self, query: Query, params: &Params, reader: &Reader) -> Result<Response, Error> {
-        while_valid(reader.credential(), self.blocking.read(query, params, reader)).await?
+        let response = while_valid(reader.credential(), self.blocking.read(query, params, reader)).await??;
+        Ok(admit_response(response, reader.credential(), reader.node()).await?)
     }
 }
 

@@ -9,7 +9,8 @@ use super::listing::{Form, Listing};
 use super::params::Params;
 use super::unsupported;
 use crate::handle::NodeHandle;
-use crate::observability::events::{Start, Subscription};
+use crate::observability::events::Start;
+use crate::observability::subscription::Subscription;
 use crate::read::{Interrupted, Reader};
 use crate::write::{ChangeError, Checked, Condition};
 use futures_util::{Stream, stream};
@@ -85,7 +86,8 @@ impl KeyChanges {
         };
         loop {
             self.subscription.changed().await;
-            if self.subscription.take().keys.keys().any(|(changed, _)| is_relevant(changed)) {
+            let changes = self.subscription.take();
+            if changes.is_overrun || changes.keys.keys().any(|(changed, _)| is_relevant(changed)) {
                 return;
             }
         }

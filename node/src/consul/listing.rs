@@ -11,7 +11,7 @@ use futures_util::{Stream, stream};
 use std::sync::Arc;
 
 /// Maximum size of a body that is kept in memory.
-const BUFFERED_BYTES_MAX: usize = 256 * 1_024;
+const BUFFERED_BYTES_MAX: usize = 128 * 1_024;
 
 /// A read of the keys that have a prefix and are visible to a client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

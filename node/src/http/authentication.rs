@@ -203,6 +203,7 @@ impl From<Interrupted> for Failure {
         match error {
             Interrupted::Stopped(error) => error.into(),
             Interrupted::Invalidated(reason) => reason.into(),
+            Interrupted::Overrun => super::problem::busy(error),
         }
     }
 }

@@ -9,6 +9,7 @@ use super::problem::{Failure, Named, QueryString};
 use super::routes::Routes;
 use super::sse;
 use crate::handle::NodeHandle;
+use crate::read::json;
 use crate::runtime::gate::Need;
 use axum::extract::State;
 use axum::response::Response;
@@ -19,6 +20,7 @@ use rumormill_api::{Catalog, OwnerList, Role};
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use utoipa::IntoParams;
 use utoipa_axum::routes;
 
@@ -95,7 +97,15 @@ async fn watch_cluster(
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
 ) -> Result<Response, Failure> {
-    Ok(sse::respond(node.watch_catalog().await?.map(|catalog| change(&*catalog)), permissions, &admission))
+    Ok(sse::respond_in_chunks(node.watch_catalog().await?.map(catalog_event), permissions, &admission))
+}
+
+fn catalog_event(catalog: Arc<Catalog>) -> impl Iterator<Item = Vec<u8>> {
+    let shared = catalog.clone();
+    let members = (0..catalog.members.len()).map(move |position| shared.members[position].clone());
+    let instances = (0..catalog.instances.len()).map(move |position| catalog.instances[position].clone());
+    let members = json::array("event: change\ndata: {\"members\":", members, String::new());
+    members.chain(json::array(",\"services\":", instances, "}\n\n".to_owned()))
 }
 
 fn change(value: impl Serialize) -> Event {

@@ -9,11 +9,12 @@ use super::normalize::is_preflight;
 use super::origin::{Access, ClientKind, Refusal};
 use super::page;
 use super::policy::{Clients, Policy, ScopeRule};
-use super::problem::{Failure, full, problem};
+use super::problem::{Failure, busy, full, problem};
 use super::requests::{Remote, Requests};
-use super::routes::RouteTable;
+use super::routes::{API_BASE, RouteTable};
 use crate::client;
 use crate::handle::NodeHandle;
+use crate::read::admit_response;
 use crate::runtime::gate::Need;
 use crate::trust::{Invalidated, KEY, ended, while_valid};
 use axum::body::{Body, HttpBody};
@@ -149,9 +150,18 @@ impl Middleware {
         if permissions.credential.is_some() && !admit_connection(request.extensions(), &permissions) {
             return full();
         }
-        match run_handler(permissions, request, next).await {
+        let credential = permissions.credential.clone();
+        let is_api_read = request.method().is_safe() && request.uri().path().starts_with(API_BASE);
+        let response = match run_handler(permissions, request, next).await {
             Ok(response) => response,
-            Err(reason) => self.reject(reason.into()),
+            Err(reason) => return self.reject(reason.into()),
+        };
+        match &self.node {
+            Some(node) if is_api_read => {
+                let admitted = admit_response(response, credential.as_ref(), node).await;
+                admitted.unwrap_or_else(|error| self.reject(busy(error)))
+            }
+            _ => response,
         }
     }
 

@@ -16,6 +16,7 @@ mod condition;
 mod config;
 mod authentication;
 pub(crate) mod frontend;
+mod fragments;
 mod gossip;
 mod history;
 mod authorization;

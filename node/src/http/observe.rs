@@ -6,6 +6,7 @@
 
 use super::authentication::Authenticator;
 use super::authorization::Permissions;
+use super::fragments::send_in_fragments;
 use super::keys::{entry_of, stored};
 use super::pending_queries::{Finished, PendingQueries};
 use super::policy::{Policy, ScopeRule};
@@ -16,7 +17,8 @@ use super::upgrade::{Socket, close, upgrade};
 use super::{peers, trace};
 use crate::handle::NodeHandle;
 use crate::net::address::{OBSERVE_PATH, is_loopback};
-use crate::observability::events::{Start, Subscription};
+use crate::observability::events::Start;
+use crate::observability::subscription::Subscription;
 use crate::read::{Interrupted, Reader, Scan};
 use crate::runtime::convert;
 use crate::runtime::gate::Need;
@@ -125,6 +127,7 @@ impl From<Interrupted> for CloseReason {
         match error {
             Interrupted::Stopped(_) => Self::NodeStops,
             Interrupted::Invalidated(_) => Self::Invalidated,
+            Interrupted::Overrun => Self::Slow,
         }
     }
 }
@@ -219,7 +222,7 @@ impl Observer {
             .await?;
         Ok(Self {
             node: node.with_author(permissions.name()),
-            reader,
+            reader: reader.clone(),
             socket,
             authenticator,
             permissions,
@@ -231,7 +234,7 @@ impl Observer {
             passed: BTreeSet::new(),
             updated: Instant::now(),
             asked: None,
-            queries: PendingQueries::new(node.id().clone()),
+            queries: PendingQueries::new(reader),
         })
     }
 
@@ -270,9 +273,8 @@ impl Observer {
                     self.asked = None;
                     self.receive(message).await?;
                 }
-                Some(Finished { id, reply, turn }) = self.queries.next() => {
-                    let message = encode(&ServerMessage::Answer { id, reply });
-                    self.send(message).await?;
+                Some(Finished { message, turn }) = self.queries.next() => {
+                    self.send(text(message)).await?;
                     drop(turn);
                 }
                 () = &mut stopping => return Err(CloseReason::NodeStops),
@@ -281,23 +283,22 @@ impl Observer {
     }
 
     async fn update(&mut self) -> Result<(), CloseReason> {
-        let changes = self.subscription.take();
-        if !changes.is_any && self.updated.elapsed() < HEARTBEAT {
+        if !self.subscription.changes().is_any && self.updated.elapsed() < HEARTBEAT {
             return Ok(());
         }
         self.updated = Instant::now();
-        let mut changed = changes.keys.into_values().collect();
         loop {
             let mut entries = Vec::new();
             let mut gone = Vec::new();
-            for event in self.reader.page_of_changes(&mut changed).await? {
+            let page = self.reader.page_of_changes(&self.subscription).await?;
+            for event in page.items {
                 match event.entry {
                     Some(entry) => entries.push(entry.base),
                     None => gone.push(Gone { key: event.key, kind: event.kind }),
                 }
             }
             self.send_update(entries, gone).await?;
-            if changed.is_empty() {
+            if self.subscription.changes().batch.is_empty() {
                 return Ok(());
             }
         }
@@ -505,7 +506,7 @@ impl Observer {
     }
 
     async fn send(&mut self, message: Message) -> Result<(), CloseReason> {
-        match timeout(WRITE_TIMEOUT, self.socket.send(message)).await {
+        match timeout(WRITE_TIMEOUT, send_in_fragments(&mut self.socket, message)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(CloseReason::Gone),
             Err(_) => Err(CloseReason::Slow),
@@ -554,8 +555,11 @@ fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError>
 }
 
 fn encode(notice: &impl Serialize) -> Message {
-    let text = Bytes::from(serde_json::to_vec(notice).expect("a server message always encodes"));
-    Message::Text(Utf8Bytes::try_from(text).expect("JSON is UTF-8"))
+    text(serde_json::to_vec(notice).expect("a server message always encodes").into())
+}
+
+fn text(json: Bytes) -> Message {
+    Message::Text(Utf8Bytes::try_from(json).expect("JSON is UTF-8"))
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! The queries of one observer that are in progress, and the limit on the large replies that they keep in memory.
 
-use rumormill_api::exact::Reply;
+use crate::read::Reader;
+use crate::trust::Credential;
+use bytes::Bytes;
+use rumormill_api::exact::{Reply, ServerMessage};
 use rumormill_core::NodeId;
-use std::sync::{Arc, OnceLock};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
 /// Maximum number of unsent large replies from this node.
@@ -13,8 +16,12 @@ const LOCAL_REPLIES_MAX: usize = 1;
 /// members and waits 4.5 s, so their round trips must overlap.
 const REMOTE_REPLIES_MAX: usize = 8;
 
+/// These limit the large replies that all observers are building, because a reply is counted only once it is encoded.
+static LOCAL_BUILDERS: Semaphore = Semaphore::const_new(2);
+static REMOTE_BUILDERS: Semaphore = Semaphore::const_new(2 * REMOTE_REPLIES_MAX);
+
 pub(super) struct PendingQueries {
-    own_id: NodeId,
+    reader: Reader,
     tasks: JoinSet<Finished>,
     local_replies: Arc<Semaphore>,
     remote_replies: Arc<Semaphore>,
@@ -22,8 +29,8 @@ pub(super) struct PendingQueries {
 
 /// The result of a query.
 pub(super) struct Finished {
-    pub(super) id: u64,
-    pub(super) reply: Reply,
+    /// The encoded reply.
+    pub(super) message: Bytes,
     /// The caller keeps this until it has sent the reply.
     pub(super) turn: Turn,
 }
@@ -33,6 +40,8 @@ pub(super) struct Finished {
 pub(super) struct Turn {
     replies: Arc<Semaphore>,
     permit: Arc<OnceLock<OwnedSemaphorePermit>>,
+    builders: &'static Semaphore,
+    builder_permit: Arc<Mutex<Option<SemaphorePermit<'static>>>>,
 }
 
 impl Turn {
@@ -40,13 +49,18 @@ impl Turn {
     pub(super) async fn wait(&self) {
         let permit = self.replies.clone().acquire_owned().await.expect("the semaphore is never closed");
         self.permit.get_or_init(|| permit);
+        self.set_builder_permit(self.builders.acquire().await.ok());
+    }
+
+    fn set_builder_permit(&self, permit: Option<SemaphorePermit<'static>>) {
+        *self.builder_permit.lock().unwrap_or_else(PoisonError::into_inner) = permit;
     }
 }
 
 impl PendingQueries {
-    pub(super) fn new(own_id: NodeId) -> Self {
+    pub(super) fn new(reader: Reader) -> Self {
         Self {
-            own_id,
+            reader,
             tasks: JoinSet::new(),
             local_replies: Arc::new(Semaphore::new(LOCAL_REPLIES_MAX)),
             remote_replies: Arc::new(Semaphore::new(REMOTE_REPLIES_MAX)),
@@ -62,16 +76,37 @@ impl PendingQueries {
     where
         F: Future<Output = Reply> + Send + 'static,
     {
-        let replies = if *at == self.own_id { &self.local_replies } else { &self.remote_replies };
-        let turn = Turn { replies: replies.clone(), permit: Arc::default() };
+        let is_local = at == self.reader.node().id();
+        let turn = Turn {
+            replies: if is_local { self.local_replies.clone() } else { self.remote_replies.clone() },
+            permit: Arc::default(),
+            builders: if is_local { &LOCAL_BUILDERS } else { &REMOTE_BUILDERS },
+            builder_permit: Arc::default(),
+        };
         let query = start(turn.clone());
-        self.tasks.spawn(async move { Finished { id, reply: query.await, turn } });
+        let reader = self.reader.clone();
+        self.tasks.spawn(async move {
+            let message = encode_within_budget(id, query.await, &reader);
+            turn.set_builder_permit(None);
+            Finished { message, turn }
+        });
     }
 
     /// Waits for a query to finish. Returns `None` if none is in progress.
     pub(super) async fn next(&mut self) -> Option<Finished> {
         self.tasks.join_next().await?.ok()
     }
+}
+
+/// Encodes a reply, or a refusal if the reply does not fit in the node's budget.
+fn encode_within_budget(id: u64, reply: Reply, reader: &Reader) -> Bytes {
+    let encode = |reply| {
+        let message = serde_json::to_vec(&ServerMessage::Answer { id, reply });
+        Bytes::from(message.expect("a server message always encodes"))
+    };
+    let token = reader.credential().and_then(Credential::token_id);
+    let admitted = reader.node().0.unsent_responses.admit(encode(reply), token);
+    admitted.unwrap_or_else(|error| encode(Reply::Refused(error.to_string())))
 }
 
 #[cfg(test)]
@@ -84,8 +119,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn large_reply_is_built_only_after_an_earlier_one_is_sent() {
         let id = |name| NodeId::new(name).expect("a valid name");
+        let node =
+            crate::Node::builder().name("own").listen("127.0.0.1:0").start().await.expect("the node starts");
         for (member, limit) in [("own", LOCAL_REPLIES_MAX), ("other", REMOTE_REPLIES_MAX)] {
-            let mut queries = PendingQueries::new(id("own"));
+            let mut queries = PendingQueries::new(Reader::unrestricted(&node));
             for number in 0..64 {
                 queries.spawn(number, &id(member), async |turn: Turn| {
                     turn.wait().await;

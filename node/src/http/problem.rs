@@ -90,6 +90,11 @@ pub(super) fn full() -> Response {
     response
 }
 
+/// Returns the error for a request that would exceed one of the node's memory budgets.
+pub(super) fn busy(cause: impl ToString) -> Failure {
+    problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Node is busy", cause.to_string())
+}
+
 pub(crate) fn no_such_key(key: &str) -> Failure {
     let detail = format!("the key '{key}' does not exist on this node");
     problem(StatusCode::NOT_FOUND, "no-such-key", "No such key", detail)

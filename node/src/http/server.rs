@@ -133,6 +133,8 @@ async fn connection(
 ) {
     let opening = async {
         stream.set_nodelay(true)?;
+        #[cfg(target_os = "linux")]
+        limit_send_queue(&stream);
         authentication::open(stream, lock.as_ref()).await
     };
     let opened = tokio::select! {
@@ -203,4 +205,13 @@ async fn connection(
     if let Err(error) = outcome {
         debug!(remote = %remote.0, %error, "a connection failed");
     }
+}
+
+/// Limits the data that the kernel queues for a client that does not read. By default it queues several megabytes, which
+/// count towards a container's memory. Data in flight is not limited, so fast connections keep their throughput.
+#[cfg(target_os = "linux")]
+fn limit_send_queue(stream: &TcpStream) {
+    const QUEUED_BYTES_MAX: u32 = 64 * 1_024;
+    // Some sandboxes lack the option, and the connection works without it.
+    let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(QUEUED_BYTES_MAX);
 }

@@ -5,23 +5,49 @@ use super::admission::Admission;
 use super::authorization::Permissions;
 use super::problem::full;
 use crate::client::KEEP_ALIVE_INTERVAL;
+use crate::read::json;
 use crate::trust::ended;
+use axum::body::Body;
+use axum::http::header;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, StreamExt, stream};
 use std::convert::Infallible;
+use tokio::time::timeout;
 
 pub(super) fn respond(
     events: impl Stream<Item = Event> + Send + 'static,
     permissions: Permissions,
     admission: &Admission,
 ) -> Response {
+    let events = Sse::new(events.map(Ok::<_, Infallible>));
+    let response = events.keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
+    serve(response.into_body(), permissions, admission)
+}
+
+/// Like [`respond`], for large events. Each event is given as the chunks of its complete text.
+pub(super) fn respond_in_chunks(
+    events: impl Stream<Item = impl Iterator<Item = Vec<u8>> + Send + 'static> + Send + Unpin + 'static,
+    permissions: Permissions,
+    admission: &Admission,
+) -> Response {
+    let texts = stream::unfold(events, |mut events| async {
+        let text = match timeout(KEEP_ALIVE_INTERVAL, events.next()).await {
+            Ok(chunks) => json::yielding(chunks?).boxed(),
+            Err(_) => stream::iter([b":\n\n".to_vec()]).boxed(),
+        };
+        Some((text, events))
+    });
+    serve(Body::from_stream(texts.flatten().map(Ok::<_, Infallible>)), permissions, admission)
+}
+
+fn serve(body: Body, permissions: Permissions, admission: &Admission) -> Response {
     // In a keyless cluster, the connection has not been admitted before this point.
     if !admission.admit_watcher(&permissions) {
         return full();
     }
-    let events = events.map(Ok::<_, Infallible>).take_until(Box::pin(ended(permissions.credential)));
-    let events = Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL));
+    let chunks = body.into_data_stream().take_until(Box::pin(ended(permissions.credential)));
     // nginx buffers responses unless this header disables it.
-    ([("x-accel-buffering", "no")], events).into_response()
+    let unbuffered = [("x-accel-buffering", "no")];
+    (unbuffered, [(header::CONTENT_TYPE, "text/event-stream")], Body::from_stream(chunks)).into_response()
 }

@@ -6,6 +6,9 @@
 
 use super::incidents::Incidents;
 use super::minutes::Minutes;
+use super::subscription::{
+    Change, Changes, Interest, Subscriber, Subscription, Subscriptions, has_any_prefix,
+};
 use super::timings::Timings;
 use super::trace::Trace;
 use crate::runtime::convert::{self, KeyEvent};
@@ -13,15 +16,14 @@ use crate::runtime::disk::DiskWatch;
 use crate::runtime::driver::Listener;
 use crate::runtime::gate::Gate;
 use crate::trust::{Proofs, token_under};
-use rumormill_api::{Catalog, MemberEvent};
+use rumormill_api::Catalog;
 use rumormill_core::engine::Notice;
-use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, Event, Instant, Kind, NodeId, Store, TraceEvent, TraceRecord};
-use std::collections::{BTreeMap, VecDeque};
+use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};
+use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use tokio::sync::{Notify, broadcast, watch};
+use std::sync::Arc;
+use tokio::sync::{broadcast, watch};
 
 pub use super::trace::RECENT_MAX;
 
@@ -45,94 +47,6 @@ const TRACE_REQUEST_SPAN: Duration = Duration::from_secs(10);
 /// Number of members that receive a status request in each interval.
 const SURVEYED: u32 = 16;
 
-/// A change of a key's value.
-#[derive(Debug, Clone)]
-pub(crate) struct Change {
-    /// The change's sequence number since this node started.
-    number: u64,
-    pub(crate) key: Key,
-    pub(crate) kind: Kind,
-    pub(crate) at: Instant,
-    /// The peer that sent the change, or `None` for a local write.
-    pub(crate) from: Option<NodeId>,
-}
-
-/// The subject of a subscription.
-#[derive(Debug)]
-enum Interest {
-    /// The keys that start with one of these prefixes.
-    Keys(Arc<[String]>),
-    Members,
-}
-
-/// The changes since a subscriber last took them.
-#[derive(Debug, Default)]
-pub(crate) struct Changes {
-    pub(crate) keys: BTreeMap<(Key, Kind), Change>,
-    pub(crate) members: BTreeMap<NodeId, MemberEvent>,
-    /// Whether any event occurred.
-    pub(crate) is_any: bool,
-}
-
-impl Changes {
-    /// Returns the key changes, oldest first.
-    pub(crate) fn in_order(self) -> Vec<Change> {
-        let mut changes: Vec<Change> = self.keys.into_values().collect();
-        changes.sort_by_key(|change| change.number);
-        changes
-    }
-}
-
-/// One subscriber's pending changes. They are coalesced, so their size depends on the number of keys or
-/// members and not on how often those change.
-#[derive(Debug)]
-pub(crate) struct Subscription {
-    interest: Interest,
-    changes: Mutex<Changes>,
-    changed: Notify,
-}
-
-impl Subscription {
-    /// Returns the changes since the last call.
-    pub(crate) fn take(&self) -> Changes {
-        mem::take(&mut *self.changes())
-    }
-
-    /// Returns the number of key changes that have not been taken.
-    pub(crate) fn pending_keys(&self) -> usize {
-        self.changes().keys.len()
-    }
-
-    /// Resolves when a matching change has occurred since the last call.
-    pub(crate) async fn changed(&self) {
-        self.changed.notified().await;
-    }
-
-    fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
-        let mut changes = self.changes();
-        changes.is_any = true;
-        match (&self.interest, event, change) {
-            (Interest::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
-                changes.keys.insert((change.key.clone(), change.kind), change.clone());
-                self.changed.notify_one();
-            }
-            (Interest::Members, Event::Member { id, status, was, incarnation }, _) => {
-                let (at_us, incarnation) = (now.as_micros(), *incarnation);
-                let untold = changes.members.get(id).map(|untold| untold.was);
-                let was = untold.unwrap_or(*was);
-                let told = MemberEvent { at_us, id: id.clone(), incarnation, status: *status, was };
-                changes.members.insert(id.clone(), told);
-                self.changed.notify_one();
-            }
-            _ => {}
-        }
-    }
-
-    fn changes(&self) -> MutexGuard<'_, Changes> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// The point at which a key watch starts.
 #[derive(Debug, Clone)]
 pub(crate) enum Start {
@@ -148,8 +62,6 @@ pub(crate) enum Start {
 #[derive(Debug)]
 pub(crate) struct WatchStart {
     pub(crate) subscription: Arc<Subscription>,
-    /// The changes that a resuming watcher has missed.
-    pub(crate) missed: Vec<Change>,
     pub(crate) preamble: Preamble,
 }
 
@@ -176,7 +88,7 @@ pub(crate) struct Events {
     survey_at: Option<Instant>,
     /// Until when tracing stays enabled because a client requested the trace.
     trace_until: Option<Instant>,
-    subscriptions: Vec<Weak<Subscription>>,
+    subscriptions: Subscriptions,
     /// The hash and the length of the member list. Receivers are woken on every change of a member or a
     /// service.
     cluster: watch::Sender<(u64, usize)>,
@@ -200,7 +112,12 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(crate) fn new(engine: &Engine<Store>, traces_always: bool, now: Instant) -> Self {
+    pub(crate) fn new(
+        engine: &Engine<Store>,
+        traces_always: bool,
+        pending_bytes_max: usize,
+        now: Instant,
+    ) -> Self {
         Self {
             node: engine.id().clone(),
             recent: Trace::default(),
@@ -208,7 +125,7 @@ impl Events {
             observed: None,
             survey_at: None,
             trace_until: None,
-            subscriptions: Vec::new(),
+            subscriptions: Subscriptions::new(pending_bytes_max),
             cluster: watch::Sender::default(),
             catalog: None,
             life: RandomState::new().hash_one(std::process::id()),
@@ -246,26 +163,25 @@ impl Events {
         &mut self,
         prefixes: &Arc<[String]>,
         start: &Start,
+        subscriber: Subscriber,
         engine: &Engine<Store>,
     ) -> WatchStart {
-        let subscription = self.subscribe(Interest::Keys(prefixes.clone()));
+        let subscription = self.subscriptions.add(Interest::Keys(prefixes.clone()), subscriber);
         let place = self.id(self.changed);
         let missed = match start {
             Start::Now => {
-                return WatchStart { subscription, missed: Vec::new(), preamble: Preamble::Place(place) };
+                return WatchStart { subscription, preamble: Preamble::Place(place) };
             }
             Start::Current => None,
             Start::After(id) => self.since(id, prefixes),
         };
         let Some(missed) = missed else {
             let is_empty = !prefixes.iter().any(|prefix| has_key_under(engine.state(), prefix));
-            return WatchStart {
-                subscription,
-                missed: Vec::new(),
-                preamble: Preamble::Everything { place, is_empty },
-            };
+            return WatchStart { subscription, preamble: Preamble::Everything { place, is_empty } };
         };
-        WatchStart { subscription, missed, preamble: Preamble::Nothing }
+        *subscription.changes() = missed;
+        self.subscriptions.enforce_budget();
+        WatchStart { subscription, preamble: Preamble::Nothing }
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
@@ -283,7 +199,7 @@ impl Events {
 
     /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
     /// discarded or the ID is from another process.
-    fn since(&self, id: &str, prefixes: &[String]) -> Option<Vec<Change>> {
+    fn since(&self, id: &str, prefixes: &[String]) -> Option<Changes> {
         let (life, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok()?;
         let oldest = self.changed - self.changes.len() as u64;
@@ -291,9 +207,12 @@ impl Events {
             return None;
         }
         let missed = self.changes.iter().filter(|change| change.number > number);
-        let missed = missed.filter(|change| has_any_prefix(&change.key, prefixes));
-        let keys = missed.map(|change| ((change.key.clone(), change.kind), change.clone())).collect();
-        Some(Changes { keys, ..Changes::default() }.in_order())
+        let mut changes = Changes::default();
+        for change in missed.filter(|change| has_any_prefix(&change.key, prefixes)) {
+            changes.insert(change);
+        }
+        changes.begin_batch();
+        Some(changes)
     }
 
     fn id(&self, number: u64) -> String {
@@ -302,7 +221,7 @@ impl Events {
 
     /// Subscribes to the members' statuses.
     pub(crate) fn watch_members(&mut self) -> Arc<Subscription> {
-        self.subscribe(Interest::Members)
+        self.subscriptions.add(Interest::Members, Subscriber::Library)
     }
 
     /// Subscribes to members, their tags and their services.
@@ -323,14 +242,6 @@ impl Events {
             Arc::new(catalog)
         };
         self.catalog.get_or_insert_with(read).clone()
-    }
-
-    fn subscribe(&mut self, interest: Interest) -> Arc<Subscription> {
-        self.subscriptions.retain(|subscription| subscription.strong_count() > 0);
-        let (changes, changed) = (Mutex::default(), Notify::new());
-        let subscription = Arc::new(Subscription { interest, changes, changed });
-        self.subscriptions.push(Arc::downgrade(&subscription));
-        subscription
     }
 
     /// Numbers a key change and keeps it for watchers that resume.
@@ -361,10 +272,6 @@ impl Events {
     }
 }
 
-fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
-    prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
-}
-
 /// Returns `true` if the store has a key that starts with `prefix`.
 fn has_key_under(store: &Store, prefix: &str) -> bool {
     let first = store.iter_from(prefix).next();
@@ -374,13 +281,16 @@ fn has_key_under(store: &Store, prefix: &str) -> bool {
 impl Events {
     /// Returns the number of subscribers of all kinds.
     pub(crate) fn followers(&self) -> u64 {
-        self.subscriptions.iter().filter(|subscription| subscription.strong_count() > 0).count() as u64
+        self.subscriptions.iter().count() as u64
     }
 
     /// Returns the largest number of key changes pending for any subscriber.
     pub(crate) fn most_behind(&self) -> u64 {
-        let waiting = self.subscriptions.iter().filter_map(Weak::upgrade);
-        waiting.map(|subscription| subscription.pending_keys() as u64).max().unwrap_or_default()
+        self.subscriptions
+            .iter()
+            .map(|subscription| subscription.changes().count() as u64)
+            .max()
+            .unwrap_or_default()
     }
 
     /// Sets whether tracing stays enabled without observers.
@@ -420,9 +330,7 @@ impl Listener<Store> for Events {
         }
         self.incidents.on_event(&event, engine.members(), now);
         let change = self.remember(&event, now);
-        for subscription in self.subscriptions.iter().filter_map(Weak::upgrade) {
-            subscription.on_event(&event, change.as_ref(), now);
-        }
+        self.subscriptions.on_event(&event, change.as_ref(), now);
         self.note(TraceEvent::Node(event), now);
     }
 

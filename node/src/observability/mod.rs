@@ -6,3 +6,4 @@ pub(crate) mod log;
 pub(crate) mod minutes;
 pub(crate) mod timings;
 pub(crate) mod trace;
+pub(crate) mod subscription;

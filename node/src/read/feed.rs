@@ -4,11 +4,12 @@ use super::page::Selection;
 use super::reader::{Interrupted, Reader};
 use super::scan::Scan;
 use crate::handle::Stopped;
-use crate::observability::events::{CHANGES_MAX, Change, Preamble, Start, Subscription};
+use crate::observability::events::{Preamble, Start};
+use crate::observability::subscription::Subscription;
+use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{ExtendedEntry, KeyEvent};
 use futures_util::{Stream, StreamExt, stream};
 use rumormill_core::NodeId;
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// A source of watch events.
@@ -19,8 +20,8 @@ pub(crate) struct Feed {
     /// The unread part of the snapshot.
     snapshot: Option<Snapshot>,
     subscription: Arc<Subscription>,
-    /// The changes whose values have not been read yet, oldest first.
-    changes: VecDeque<Change>,
+    /// The memory of the latest page of changes, if it is large.
+    reservation: Option<Reservation>,
 }
 
 #[derive(Debug)]
@@ -48,7 +49,7 @@ impl Feed {
             preamble: started.preamble,
             snapshot,
             subscription: started.subscription,
-            changes: started.missed.into(),
+            reservation: None,
         })
     }
 
@@ -57,32 +58,27 @@ impl Feed {
         &self.preamble
     }
 
-    /// Waits for the next page of events. Cancelling the call can lose events.
+    /// Waits for the next page of events.
     pub(crate) async fn next_page(&mut self) -> Result<Vec<KeyEvent>, Interrupted> {
+        self.reservation = None;
+        self.snapshot.take_if(|snapshot| snapshot.scan.is_done());
         if let Some(snapshot) = &mut self.snapshot {
-            let events = snapshot.next_page(self.reader.node().id()).await?;
-            if snapshot.scan.is_done() {
-                self.snapshot = None;
-            }
-            return Ok(events);
+            return snapshot.next_page(self.reader.node().id()).await;
         }
-        if self.changes.is_empty() {
+        while self.subscription.is_up_to_date() {
             tokio::select! {
-                () = self.pending_exceeds(0) => {}
+                () = self.subscription.changed() => {}
                 () = self.reader.node().0.caller.ended() => return Err(Stopped.into()),
             }
-            self.changes = self.subscription.take().in_order().into();
         }
-        self.reader.page_of_changes(&mut self.changes).await
+        let page = self.reader.page_of_changes(&self.subscription).await?;
+        self.reservation = page.reservation;
+        Ok(page.items)
     }
 
-    /// Resolves when more keys have changed than the node keeps for watchers that resume.
+    /// Resolves when the node has discarded the pending changes, because the client is too far behind.
     pub(crate) async fn lagging(&self) {
-        self.pending_exceeds(CHANGES_MAX).await;
-    }
-
-    async fn pending_exceeds(&self, count: usize) {
-        while self.subscription.pending_keys() <= count {
+        while !self.subscription.changes().is_overrun {
             self.subscription.changed().await;
         }
     }

@@ -9,6 +9,7 @@ mod scan;
 mod feed;
 mod page;
 mod redact;
+mod response;
 pub(crate) mod json;
 
 pub(crate) use feed::Feed;
@@ -17,6 +18,7 @@ pub(crate) use page::PageItem;
 pub(crate) use page::Selection;
 pub(crate) use reader::{Interrupted, Reader};
 pub(crate) use redact::hide_progress;
+pub(crate) use response::admit_response;
 pub(crate) use scan::Scan;
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Reads one page from the store. These functions run on the driver task.
 
 use crate::handle::SLICE;
+use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::{Engine, Store};
@@ -50,28 +51,29 @@ impl PageItem for ExtendedEntry {
     }
 }
 
-/// Measures a page as it grows.
-#[derive(Debug, Default)]
-pub(super) struct PageSize {
-    items: usize,
-    bytes: usize,
+pub(crate) struct Page<T> {
+    pub(crate) items: Vec<T>,
+    /// The size of the keys and values.
+    pub(super) bytes: usize,
+    /// The last key of the page, if more selected keys follow it.
+    pub(super) cursor: Option<Key>,
+    /// The memory of a large page. The caller keeps it until it has sent the page.
+    pub(super) reservation: Option<Reservation>,
 }
 
-impl PageSize {
-    pub(super) fn add(&mut self, bytes: usize) {
-        self.items += 1;
+impl<T> Page<T> {
+    pub(super) fn new() -> Self {
+        Self { items: Vec::new(), bytes: 0, cursor: None, reservation: None }
+    }
+
+    pub(super) fn push(&mut self, bytes: usize, item: T) {
         self.bytes += bytes;
+        self.items.push(item);
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.items >= SLICE || self.bytes >= PAGE_BYTES
+        self.items.len() >= SLICE || self.bytes >= PAGE_BYTES
     }
-}
-
-pub(super) struct Page<T> {
-    pub(super) items: Vec<T>,
-    /// The last key of the page, if more selected keys follow it.
-    pub(super) cursor: Option<Key>,
 }
 
 /// Reads the selected entries after the key `after`, until the page is full or has `limit` entries. The entries of one
@@ -82,8 +84,7 @@ pub(super) fn read<T: PageItem>(
     after: &str,
     limit: usize,
 ) -> Page<T> {
-    let mut items = Vec::new();
-    let mut size = PageSize::default();
+    let mut page = Page::new();
     let mut last_key = None;
     for prefix in selection.prefixes.iter() {
         // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
@@ -94,15 +95,15 @@ pub(super) fn read<T: PageItem>(
             if entry.key.as_str() == after {
                 continue;
             }
-            let is_full = size.is_full() || items.len() >= limit;
+            let is_full = page.is_full() || page.items.len() >= limit;
             if is_full && last_key.as_ref() != Some(&entry.key) {
-                return Page { items, cursor: last_key };
+                page.cursor = last_key;
+                return page;
             }
             let item = T::read(engine, &entry.key, entry.reading);
-            size.add(item.bytes());
-            items.push(item);
+            page.push(item.bytes(), item);
             last_key = Some(entry.key);
         }
     }
-    Page { items, cursor: None }
+    page
 }

@@ -1,17 +1,18 @@
 //! A client's access to the node's data.
 
-use super::page::{PageItem, PageSize, Selection};
+use super::page::{Page, PageItem, Selection};
 use super::redact::Redact;
 use crate::handle::{NodeHandle, Stopped};
-use crate::observability::events::{Change, Start, WatchStart};
+use crate::observability::events::{Start, WatchStart};
+use crate::observability::subscription::{Subscriber, Subscription};
+use crate::runtime::budget::UNCOUNTED_BYTES_MAX;
 use crate::runtime::convert::KeyEvent;
 use crate::runtime::store_driver::{StoreDriver, extended_status};
 use crate::trust::{Credential, Invalidated, Scope};
 use rumormill_api::{ExtendedStatus, MinuteList};
 use rumormill_core::TraceRecord;
 use rumormill_core::store::Key;
-use std::collections::VecDeque;
-use std::mem;
+use std::sync::Arc;
 
 /// Reads the keys in a scope for as long as a credential is valid.
 #[derive(Debug, Clone)]
@@ -19,6 +20,7 @@ pub(crate) struct Reader {
     node: NodeHandle,
     scope: Scope,
     credential: Option<Credential>,
+    subscriber: Subscriber,
 }
 
 /// The reason that a read failed.
@@ -28,16 +30,18 @@ pub(crate) enum Interrupted {
     Stopped(#[from] Stopped),
     #[error(transparent)]
     Invalidated(#[from] Invalidated),
+    #[error("the client has fallen too far behind; reconnect to resume")]
+    Overrun,
 }
 
 impl Reader {
     pub(crate) fn new(node: NodeHandle, scope: Scope, credential: Option<Credential>) -> Self {
-        Self { node, scope, credential }
+        Self { node, scope, credential, subscriber: Subscriber::Client }
     }
 
     /// Returns a reader for the node itself or a library caller. It fails only if the node has stopped.
     pub(crate) fn unrestricted(node: &NodeHandle) -> Self {
-        Self::new(node.clone(), Scope::ALL, None)
+        Self { node: node.clone(), scope: Scope::ALL, credential: None, subscriber: Subscriber::Library }
     }
 
     /// Returns the node, for data to which scopes do not apply, such as members and services.
@@ -64,11 +68,15 @@ impl Reader {
             return Ok(Vec::new());
         }
         let key = key.clone();
-        self.call(move |driver| {
-            let readings = driver.engine.state().get(&key);
-            readings.map(|reading| T::read(&driver.engine, &key, reading)).collect()
-        })
-        .await
+        let read = self.read_page(move |driver| {
+            let mut page = Page::new();
+            for reading in driver.engine.state().get(&key) {
+                let item = T::read(&driver.engine, &key, reading);
+                page.push(item.bytes(), item);
+            }
+            page
+        });
+        Ok(read.await?.items)
     }
 
     /// Returns the first of the [entries](Self::entries) of a key.
@@ -83,30 +91,66 @@ impl Reader {
         start: Start,
     ) -> Result<WatchStart, Interrupted> {
         let prefixes = selection.prefixes.clone();
-        self.call(move |driver| driver.listener.watch(&prefixes, &start, &driver.engine)).await
+        let subscriber = self.subscriber;
+        self.call(move |driver| driver.listener.watch(&prefixes, &start, subscriber, &driver.engine)).await
     }
 
-    /// Removes one page from the front of a subscription's `changes`, and returns it with the current values.
+    /// Removes the oldest page of changes from a subscription, and returns it with the current values.
     pub(crate) async fn page_of_changes(
         &self,
-        changes: &mut VecDeque<Change>,
-    ) -> Result<Vec<KeyEvent>, Interrupted> {
-        let mut pending = mem::take(changes);
-        let read = self.call(move |driver| {
-            let mut events = Vec::new();
-            let mut size = PageSize::default();
-            while !size.is_full()
-                && let Some(change) = pending.pop_front()
-            {
-                let event = driver.listener.watch_event(&change, &driver.engine);
-                size.add(event.entry.as_ref().map_or(event.key.len(), PageItem::bytes));
-                events.push(event);
+        subscription: &Arc<Subscription>,
+    ) -> Result<Page<KeyEvent>, Interrupted> {
+        subscription.changes().begin_batch();
+        let shared = subscription.clone();
+        let read = self.read_page(move |driver| {
+            let mut page = Page::new();
+            for change in &shared.changes().batch {
+                if page.is_full() {
+                    break;
+                }
+                let event = driver.listener.watch_event(change, &driver.engine);
+                page.push(event.entry.as_ref().map_or(event.key.len(), PageItem::bytes), event);
             }
-            (events, pending)
+            page
         });
-        let (events, remaining) = read.await?;
-        *changes = remaining;
-        Ok(events)
+        let page = read.await?;
+        let mut changes = subscription.changes();
+        if changes.is_overrun {
+            return Err(Interrupted::Overrun);
+        }
+        changes.advance(page.items.len());
+        Ok(page)
+    }
+
+    /// Reads a page on the driver task. If the page is large and does not fit in the node's budget, it is discarded
+    /// there, and read again when the memory is available.
+    pub(super) async fn read_page<T: Send + 'static>(
+        &self,
+        read: impl Fn(&StoreDriver) -> Page<T> + Send + 'static,
+    ) -> Result<Page<T>, Interrupted> {
+        if self.subscriber == Subscriber::Library {
+            // The caller may keep a page indefinitely, and must not wait for slow clients.
+            return self.call(move |driver| read(driver)).await;
+        }
+        let budget = self.node.0.large_pages.clone();
+        let attempt = self.call(move |driver| {
+            let mut page = read(driver);
+            if page.bytes > UNCOUNTED_BYTES_MAX {
+                page.reservation = budget.try_reserve(page.bytes);
+                if page.reservation.is_none() {
+                    return Err((page.bytes, read));
+                }
+            }
+            Ok(page)
+        });
+        let (bytes, read) = match attempt.await? {
+            Ok(page) => return Ok(page),
+            Err(retry) => retry,
+        };
+        let reservation = self.node.0.large_pages.reserve(bytes).await;
+        let mut page = self.call(move |driver| read(driver)).await?;
+        page.reservation = Some(reservation);
+        Ok(page)
     }
 
     pub(crate) async fn status(&self) -> Result<ExtendedStatus, Interrupted> {
@@ -119,11 +163,7 @@ impl Reader {
 
     /// Returns the part of [`NodeHandle::trace`] that is in the scope.
     pub(crate) async fn trace(&self) -> Result<Vec<TraceRecord>, Interrupted> {
-        self.view(|driver| {
-            let now = driver.now();
-            driver.listener.recent(&mut driver.engine, now)
-        })
-        .await
+        self.redact(self.node.trace().await?)
     }
 
     /// Runs `read` on the driver task, and returns the part of its result that is in the scope.
@@ -143,7 +183,7 @@ impl Reader {
 
     /// Runs `read` on the driver task. The credential is checked afterwards, so a result never contains a write that
     /// followed a revocation.
-    pub(super) async fn call<T: Send + 'static>(
+    async fn call<T: Send + 'static>(
         &self,
         read: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
     ) -> Result<T, Interrupted> {

@@ -3,6 +3,7 @@
 use super::page::{self, PageItem, Selection};
 use super::reader::{Interrupted, Reader};
 use crate::handle::{NodeHandle, Stopped};
+use crate::runtime::budget::Reservation;
 use crate::runtime::convert::plain;
 use rumormill_api::EntryView;
 
@@ -15,11 +16,19 @@ pub(crate) struct Scan {
     cursor: Option<String>,
     /// The number of entries that the limit still allows.
     remaining: usize,
+    /// The memory of the latest page, if it is large.
+    reservation: Option<Reservation>,
 }
 
 impl Scan {
     pub(crate) fn new(reader: &Reader, selection: Selection) -> Self {
-        Self { reader: reader.clone(), selection, cursor: Some(String::new()), remaining: usize::MAX }
+        Self {
+            reader: reader.clone(),
+            selection,
+            cursor: Some(String::new()),
+            remaining: usize::MAX,
+            reservation: None,
+        }
     }
 
     /// Skips all keys up to and including `key`.
@@ -44,13 +53,17 @@ impl Scan {
 
     /// Reads the next page. Only the last page can be empty.
     pub(crate) async fn next_page<T: PageItem>(&mut self) -> Result<Vec<T>, Interrupted> {
+        self.reservation = None;
         let Some(after) = self.cursor.clone() else { return Ok(Vec::new()) };
         let selection = self.selection.clone();
         let limit = self.remaining;
-        let page =
-            self.reader.call(move |driver| page::read(&driver.engine, &selection, &after, limit)).await?;
+        let page = self
+            .reader
+            .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
+            .await?;
         self.cursor = page.cursor.map(|key| key.as_str().to_owned());
         self.remaining = limit.saturating_sub(page.items.len());
+        self.reservation = page.reservation;
         Ok(page.items)
     }
 }

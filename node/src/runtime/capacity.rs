@@ -48,7 +48,7 @@ pub(crate) enum Exceeded {
 #[derive(Debug)]
 pub(crate) struct Capacity {
     bytes_max: u64,
-    memory_max: Option<u64>,
+    pub(crate) memory_max: Option<u64>,
     /// The highest level that has been logged since usage was last below [`CLEAR_RATIO`].
     logged: CapacityLevel,
     /// Number of writes rejected since the node started.

@@ -108,9 +108,7 @@ pub(crate) fn view(key: &Key, reading: &Reading<'_>) -> Entry {
         Reading::MultiValue { values } => {
             (raw(&values.iter().map(|(value, _)| value.to_raw()).collect::<Vec<_>>()), None, None)
         }
-        Reading::Set { elements } => {
-            (raw(&elements.iter().map(|element| element.to_raw()).collect::<Vec<_>>()), None, None)
-        }
+        Reading::Set { elements } => (raw_array(elements), None, None),
     };
     let key = key.as_str().to_owned();
     let mut view = Entry {
@@ -132,9 +130,26 @@ fn raw(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("values encode")
 }
 
+/// Encodes the elements of a set, one at a time.
+fn raw_array(elements: &[rumormill_core::Value]) -> Box<RawValue> {
+    let bytes: usize = elements.iter().map(|element| element.len() + 1).sum();
+    let mut text = String::with_capacity(bytes + 1);
+    text.push('[');
+    for element in elements {
+        if text.len() > 1 {
+            text.push(',');
+        }
+        text.push_str(element.to_raw().get());
+    }
+    text.push(']');
+    RawValue::from_string(text).expect("an array of JSON values is JSON")
+}
+
 /// Returns a hash of the entry, which is equal on all nodes that read the same entry.
 fn version(view: &Entry) -> String {
-    let text = serde_json::to_vec(view).expect("an entry always encodes");
+    // A vector that grows while a large set is encoded would need several times its size.
+    let mut text = Vec::with_capacity(view.value.0.get().len() + 512);
+    serde_json::to_writer(&mut text, view).expect("an entry always encodes");
     hash(xxh3_64(&text))
 }
 

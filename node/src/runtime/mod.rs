@@ -9,3 +9,4 @@ pub(crate) mod acks;
 pub(crate) mod capacity;
 pub mod disk;
 pub(crate) mod convert;
+pub(crate) mod budget;

@@ -1,9 +1,9 @@
 //! A keep-alive HTTP connection that a test sends to and reads from step by step.
 
 use crate::support::{LIMIT, node};
-use rumormill_node::NodeHandle;
 use rumormill_node::consul::ConsulServer;
 use rumormill_node::trust::{Key, Keys};
+use rumormill_node::{NodeBuilder, NodeHandle};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -18,10 +18,14 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) async fn start() -> Self {
+        Self::start_from(node("a")).await
+    }
+
+    pub(crate) async fn start_from(builder: NodeBuilder) -> Self {
         let keys = Keys::from(Key::random());
         let server = ConsulServer::bind("127.0.0.1:0").await.expect("a free port");
         let consul = server.local_addr();
-        let node = node("a").keys(keys.clone()).start_with_consul(server).await.expect("the node starts");
+        let node = builder.keys(keys.clone()).start_with_consul(server).await.expect("the node starts");
         node.ready().await.expect("the node is running");
         Self { node, keys, consul }
     }

@@ -1,8 +1,9 @@
 //! Tests that large results are complete, and are sent in pages of a bounded size.
 
 use crate::connection::Server;
-use crate::support::{CLUSTER, Client as Socket};
+use crate::support::{CLUSTER, Client as Socket, node, until};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Role};
+use rumormill_node::{Instance, Service};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -90,4 +91,67 @@ async fn observer_receives_snapshots_and_updates_in_pages() {
     receive_entries(&mut socket, 20).await;
     fill(&server, 20, LARGE_VALUE_BYTES + 1).await;
     receive_entries(&mut socket, 20).await;
+}
+
+#[tokio::test]
+async fn lists_of_instances_are_paged() {
+    const COUNT: usize = 50;
+    let server = Server::start().await;
+    for number in 0..COUNT {
+        let service = Service { port: Some(80), ..Service::new("shop") };
+        let mut instance = Instance::new(service).with_id(&number.to_string());
+        instance.labels = Some(vec!["x".repeat(1_000); 10]);
+        server.node.register(instance).await.expect("register");
+    }
+    assert_eq!(strings(&read(&server, "/api/v1/services").await["services"], "/id").len(), COUNT);
+    assert_eq!(strings(&read(&server, "/api/v1/prometheus/targets").await, "/targets/0").len(), COUNT);
+}
+
+/// Starts a node whose budgets have 4 MiB, and of which three copies of the set `large` fill three quarters.
+async fn server_with_large_set() -> Server {
+    let server = Server::start_from(node("a").store_memory_max(16 << 20)).await;
+    for number in 0..18 {
+        let element = format!("{number}{}", "x".repeat(LARGE_VALUE_BYTES));
+        server.node.set_add("large", element).await.expect("add");
+    }
+    server.node.set("small", 1).await.expect("set");
+    server
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn unread_large_responses_exhaust_only_the_budget_of_their_token() {
+    const PATH: &str = "/api/v1/sets/large";
+    let server = server_with_large_set().await;
+    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let mut unread = Vec::new();
+    for _ in 0..3 {
+        let mut connection = server.connect(PATH).await;
+        assert_eq!(connection.start_get(PATH, &token).await.status(), Some(200));
+        unread.push(connection);
+    }
+    let status = async |path: &str, token: &str| server.connect(path).await.get(path, token).await.status();
+    assert_eq!(status(PATH, &token).await, Some(503));
+    assert_eq!(status("/v1/kv/large", &token).await, Some(429));
+    assert_eq!(status("/api/v1/keys/small", &token).await, Some(200));
+    let other_token = server.keys.token(CLUSTER, Role::Read, 2 * HOUR);
+    assert_eq!(status(PATH, &other_token).await, Some(200));
+
+    drop(unread);
+    until("the budget to be free", async || (status(PATH, &token).await == Some(200)).then_some(())).await;
+}
+
+#[tokio::test]
+async fn listings_that_wait_for_the_memory_of_a_large_set_are_complete() {
+    const PATH: &str = "/api/v1/keys";
+    let server = server_with_large_set().await;
+    let token = server.keys.token(CLUSTER, Role::Read, HOUR);
+    let list = async |_| {
+        let mut connection = server.connect(PATH).await;
+        let head = connection.start_get(PATH, &token).await;
+        let listing: Value = serde_json::from_slice(&connection.chunks(&head).await.concat()).expect("JSON");
+        assert_eq!(strings(&listing["keys"], "/key"), ["large", "small"]);
+        assert_eq!(strings(&listing["keys"][0]["value"], "").len(), 18);
+    };
+    futures_util::future::join_all((0..8).map(list)).await;
 }

@@ -141,25 +141,34 @@ async fn sockets_share_the_watch_limit_until_they_close() {
 }
 
 #[tokio::test]
-async fn client_that_never_reads_is_dropped_before_its_backlog_grows() {
-    let node = start().await;
-    let _socket = open(&node, "watch").await;
-    until("the socket's buffers to fill", async || {
+async fn clients_that_never_read_share_a_budget_and_a_library_watch_loses_nothing() {
+    const CLIENTS: usize = 32;
+    // The smallest budget holds about 21,000 changes, which is 10 backlogs of this length.
+    const KEYS: usize = 2_000;
+    let builder = node("a").store_memory_max(16 << 20);
+    let node = builder.start().await.expect("the node starts");
+    let mut sockets = Vec::new();
+    for _ in 0..CLIENTS {
+        sockets.push(open(&node, "watch").await);
+    }
+    until("the sockets' buffers to fill", async || {
         for number in 0..20 {
             node.set(&format!("large/{number}"), "x".repeat(60_000)).await.expect("set");
         }
-        (metric(&node, "rumormill_followers_behind").await == 20).then_some(())
+        (metric(&node, "rumormill_followers_behind").await >= 20).then_some(())
     })
     .await;
-    // The operating system can enlarge the buffers, so the number of writes that it takes varies.
-    for batch in 0.. {
-        for number in 0..500 {
-            node.set(&format!("small/{batch}/{number}"), 1).await.expect("set");
-        }
-        assert!(metric(&node, "rumormill_followers_behind").await <= 4_096);
-        if metric(&node, "rumormill_followers").await == 0 {
-            break;
-        }
+    let mut library = node.watch("small/").await.expect("a watch");
+    for number in 0..KEYS {
+        node.set(&format!("small/{number}"), 1).await.expect("set");
+    }
+    until("the slowest clients to be dropped", async || {
+        (metric(&node, "rumormill_followers").await <= 11).then_some(())
+    })
+    .await;
+    assert!(metric(&node, "rumormill_followers").await > 1, "the clients that fit stay connected");
+    for number in 0..KEYS {
+        assert_eq!(library.next().await.expect("an event").key, format!("small/{number}"));
     }
 }
 

@@ -6,6 +6,7 @@
 use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
+use crate::http::fragments::{FRAGMENT_BYTES_MAX, send_in_fragments};
 use crate::http::problem::{Failure, full};
 use crate::http::upgrade::{Socket, close, upgrade};
 use crate::read::Interrupted;
@@ -105,7 +106,12 @@ impl WatchSocket {
     /// Sends messages, and waits until the operating system has accepted them. The server's write timeout applies.
     pub(super) async fn send(&mut self, messages: Vec<Message>) -> Result<(), Closed> {
         for message in messages {
-            self.socket.feed(message).await.map_err(|_| Closed::Disconnected)?;
+            let sent = if message.len() > FRAGMENT_BYTES_MAX {
+                send_in_fragments(&mut self.socket, message).await
+            } else {
+                self.socket.feed(message).await
+            };
+            sent.map_err(|_| Closed::Disconnected)?;
         }
         self.flush().await
     }

@@ -1,0 +1,199 @@
+//! The changes that each subscriber has yet to receive, and the limit on their total size.
+
+use rumormill_api::MemberEvent;
+use rumormill_core::store::Key;
+use rumormill_core::{Event, Instant, Kind, NodeId};
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use tokio::sync::Notify;
+
+/// Estimated size of a pending change in a half-full tree node. Subscribers share the text of its key.
+const CHANGE_BYTES: usize = 200;
+
+/// Number of key changes between two checks of the budget.
+const CHECK_INTERVAL: u64 = 16;
+
+/// A change of a key's value.
+#[derive(Debug, Clone)]
+pub(crate) struct Change {
+    /// The change's sequence number since this node started.
+    pub(super) number: u64,
+    pub(crate) key: Key,
+    pub(crate) kind: Kind,
+    pub(crate) at: Instant,
+    /// The peer that sent the change, or `None` for a local write.
+    pub(crate) from: Option<NodeId>,
+}
+
+/// The subject of a subscription.
+#[derive(Debug)]
+pub(super) enum Interest {
+    /// The keys that start with one of these prefixes.
+    Keys(Arc<[String]>),
+    Members,
+}
+
+/// The kind of a subscriber.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Subscriber {
+    /// A network client. It can be disconnected, because it resumes when it reconnects.
+    Client,
+    /// Code in this process, whose stream ends only when the node stops.
+    Library,
+}
+
+/// One subscriber's pending changes. They are coalesced, so their size depends on the number of keys or
+/// members and not on how often those change.
+#[derive(Debug, Default)]
+pub(crate) struct Changes {
+    /// The key changes that are being sent, oldest first.
+    pub(crate) batch: VecDeque<Change>,
+    /// The key changes that followed the batch.
+    pub(crate) keys: BTreeMap<(Key, Kind), Change>,
+    pub(crate) members: BTreeMap<NodeId, MemberEvent>,
+    /// Whether any event has occurred since the batch began.
+    pub(crate) is_any: bool,
+    /// Whether the changes were discarded to stay within the budget. No further changes are recorded.
+    pub(crate) is_overrun: bool,
+}
+
+impl Changes {
+    /// Moves the key changes into the batch, unless the previous batch is unfinished.
+    pub(crate) fn begin_batch(&mut self) {
+        if self.batch.is_empty() {
+            let mut changes: Vec<Change> = mem::take(&mut self.keys).into_values().collect();
+            changes.sort_unstable_by_key(|change| change.number);
+            self.batch = changes.into();
+            self.is_any = false;
+        }
+    }
+
+    /// Removes the first `count` changes from the batch.
+    pub(crate) fn advance(&mut self, count: usize) {
+        if count < self.batch.len() {
+            self.batch.drain(..count);
+        } else {
+            self.batch = VecDeque::new();
+        }
+    }
+
+    pub(super) fn insert(&mut self, change: &Change) {
+        self.keys.insert((change.key.clone(), change.kind), change.clone());
+    }
+
+    /// Returns the number of key changes.
+    pub(crate) fn count(&self) -> usize {
+        self.batch.len() + self.keys.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.batch.capacity() * size_of::<Change>() + self.keys.len() * CHANGE_BYTES
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Subscription {
+    interest: Interest,
+    subscriber: Subscriber,
+    changes: Mutex<Changes>,
+    changed: Notify,
+}
+
+impl Subscription {
+    pub(crate) fn changes(&self) -> MutexGuard<'_, Changes> {
+        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the changes since the last call.
+    pub(crate) fn take(&self) -> Changes {
+        mem::take(&mut *self.changes())
+    }
+
+    /// Returns `true` if the subscriber has received all key changes.
+    pub(crate) fn is_up_to_date(&self) -> bool {
+        let changes = self.changes();
+        changes.count() == 0 && !changes.is_overrun
+    }
+
+    /// Resolves when a matching change has occurred since the last call.
+    pub(crate) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
+        let mut changes = self.changes();
+        changes.is_any = true;
+        match (&self.interest, event, change) {
+            _ if changes.is_overrun => return,
+            (Interest::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
+                changes.insert(change)
+            }
+            (Interest::Members, Event::Member { id, status, was, incarnation }, _) => {
+                let combined = MemberEvent {
+                    at_us: now.as_micros(),
+                    id: id.clone(),
+                    incarnation: *incarnation,
+                    status: *status,
+                    was: changes.members.get(id).map_or(*was, |pending| pending.was),
+                };
+                changes.members.insert(id.clone(), combined);
+            }
+            _ => return,
+        }
+        self.changed.notify_one();
+    }
+}
+
+/// The subscriptions of a node.
+#[derive(Debug)]
+pub(super) struct Subscriptions {
+    all: Vec<Weak<Subscription>>,
+    /// The budget for the pending changes of all clients.
+    bytes_max: usize,
+}
+
+impl Subscriptions {
+    pub(super) fn new(bytes_max: usize) -> Self {
+        Self { all: Vec::new(), bytes_max }
+    }
+
+    pub(super) fn add(&mut self, interest: Interest, subscriber: Subscriber) -> Arc<Subscription> {
+        self.all.retain(|subscription| subscription.strong_count() > 0);
+        let subscription = Arc::new(Subscription {
+            interest,
+            subscriber,
+            changes: Mutex::default(),
+            changed: Notify::new(),
+        });
+        self.all.push(Arc::downgrade(&subscription));
+        subscription
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = Arc<Subscription>> {
+        self.all.iter().filter_map(Weak::upgrade)
+    }
+
+    pub(super) fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
+        for subscription in self.iter() {
+            subscription.on_event(event, change, now);
+        }
+        if change.is_some_and(|change| change.number.is_multiple_of(CHECK_INTERVAL)) {
+            self.enforce_budget();
+        }
+    }
+
+    /// Discards the changes of the clients that are furthest behind, until the rest fit in the budget.
+    pub(super) fn enforce_budget(&self) {
+        let clients = || self.iter().filter(|subscription| subscription.subscriber == Subscriber::Client);
+        while clients().map(|client| client.changes().bytes()).sum::<usize>() > self.bytes_max {
+            let Some(slowest) = clients().max_by_key(|client| client.changes().bytes()) else { return };
+            *slowest.changes() = Changes { is_overrun: true, is_any: true, ..Changes::default() };
+            slowest.changed.notify_one();
+        }
+    }
+}
+
+pub(super) fn has_any_prefix(key: &Key, prefixes: &[String]) -> bool {
+    prefixes.iter().any(|prefix| key.as_str().starts_with(prefix))
+}
