@@ -12,7 +12,7 @@ const LINES_MAX: usize = 10_000;
 
 /// A running process and its output so far.
 #[derive(Debug)]
-pub(crate) struct Guard {
+pub struct Guard {
     name: String,
     child: Child,
     lines: Arc<Mutex<Vec<String>>>,
@@ -23,7 +23,7 @@ impl Guard {
     ///
     /// # Panics
     /// Panics if it cannot be started.
-    pub(crate) fn start(name: &str, command: &mut Command) -> Self {
+    pub fn start(name: &str, command: &mut Command) -> Self {
         let mut child = command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -37,7 +37,7 @@ impl Guard {
     }
 
     /// Returns the lines of standard output and standard error so far.
-    pub(crate) fn lines(&self) -> Vec<String> {
+    pub fn lines(&self) -> Vec<String> {
         locked(&self.lines).clone()
     }
 

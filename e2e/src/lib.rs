@@ -20,6 +20,7 @@ mod timing;
 mod wait;
 
 pub use browser::{Browser, Message, Scheme, Viewport};
+pub use child::Guard;
 pub use cluster::Cluster;
 pub use files::{BundleCopy, FileServer, temp_dir};
 pub use server::{Server, free_address, shell};

@@ -9,6 +9,8 @@ mod compare;
 mod determinism;
 /// Cross-origin access to a node.
 mod cross_origin;
+/// The examples in `docs/using.md`.
+mod quick_start;
 /// Tests of the test harness.
 mod harness;
 /// The Lab.

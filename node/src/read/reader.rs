@@ -192,7 +192,8 @@ impl Reader {
         Ok(result)
     }
 
-    fn check(&self) -> Result<(), Invalidated> {
+    /// Fails if the credential is no longer valid.
+    pub(crate) fn check(&self) -> Result<(), Invalidated> {
         self.credential().map_or(Ok(()), Credential::check)
     }
 }

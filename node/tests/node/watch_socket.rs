@@ -1,13 +1,13 @@
 //! Tests of the watches over WebSocket.
 
 use crate::connection::{Connection, Server};
-use crate::support::{CLUSTER, Client as Socket, metric, node, request, until};
+use crate::support::{CLUSTER, Client as Socket, check_problem, metric, node, request, until};
 use crate::trust::scopes::{INSIDE, populate, scoped_token};
 use futures_util::StreamExt;
 use rumormill_api::Role;
-use rumormill_core::CloseCode;
+use rumormill_core::{CloseCode, Instance};
 use rumormill_node::client::Client;
-use rumormill_node::{NodeHandle, rlimit};
+use rumormill_node::{NodeHandle, Service, rlimit};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -17,7 +17,7 @@ const SUBPROTOCOL: &str = "rumormill.watch.v1";
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A path for each kind of watch.
-pub(crate) const PATHS: [&str; 2] = ["watch", "watch?last_event_id=0"];
+pub(crate) const PATHS: [&str; 3] = ["watch", "watch?last_event_id=0", "watch/services"];
 
 async fn start() -> NodeHandle {
     node("a").start().await.expect("the node starts")
@@ -108,6 +108,55 @@ async fn both_transports_mark_binary_values_in_snapshots_and_changes() {
         assert_eq!(socket.json().await, event);
         put(!is_binary).await;
     }
+}
+
+#[tokio::test]
+async fn service_watch_sends_the_selection_when_it_differs_from_the_last_one() {
+    let node = start().await;
+    let register = async |body: Value| {
+        assert_eq!(request(&node, "POST", "/api/v1/services", &[], &body.to_string()).await.status, 200);
+    };
+    let path = "watch/services?name=shop&select=healthiest";
+    let mut socket = open(&node, path).await;
+    assert_eq!(socket.json().await["services"], json!([]));
+    register(json!({ "name": "shop", "id": "first" })).await;
+    let first = socket.json().await;
+    assert_eq!(first["event"], "change");
+    assert_eq!(first["services"][0]["id"], "first");
+
+    let resuming_path = format!("{path}&last_event_id={}", id(&first));
+    let mut resumed = open(&node, &resuming_path).await;
+    let mut unfiltered = open(&node, "watch/services").await;
+    register(json!({ "name": "other" })).await;
+    register(json!({ "name": "shop", "id": "second", "health": "degraded" })).await;
+    unfiltered.json_where(|message| message["services"].get(2).cloned()).await;
+    register(json!({ "name": "shop", "id": "first", "health": "down" })).await;
+
+    let second = socket.json().await;
+    assert_eq!(second["services"][0]["id"], "second");
+    assert_eq!(second["services"].get(1), None);
+    assert_eq!(resumed.json().await, second);
+    assert_eq!(open(&node, &resuming_path).await.json().await, second);
+}
+
+#[tokio::test]
+async fn long_list_of_instances_arrives_as_one_message() {
+    let node = start().await;
+    for number in 0..400 {
+        let service = Service { reason: "é".repeat(100), ..Service::new(&format!("shop-{number}")) };
+        node.register(Instance::from(service)).await.expect("a valid instance");
+    }
+    let message = open(&node, "watch/services").await.json().await;
+    assert_eq!(message["services"].as_array().map(Vec::len), Some(400));
+}
+
+#[tokio::test]
+async fn service_watch_explains_an_invalid_request() {
+    let node = start().await;
+    let misspelt = request(&node, "GET", "/api/v1/watch/services?nmae=shop", &[], "").await;
+    check_problem(&misspelt, 400, "invalid-query", "'nmae'");
+    let plain = request(&node, "GET", "/api/v1/watch/services", &[], "").await;
+    check_problem(&plain, 426, "upgrade-required", SUBPROTOCOL);
 }
 
 #[tokio::test]

@@ -1,10 +1,11 @@
 //! The watches of keys and of services. `socket` is their WebSocket transport.
 
 mod keys;
+mod services;
 mod socket;
 
 use super::routes::Routes;
 
 pub(super) fn routes() -> Routes {
-    keys::routes()
+    keys::routes().merge(services::routes())
 }

@@ -17,8 +17,11 @@ use futures_util::{SinkExt, StreamExt};
 use rumormill_core::CloseCode;
 use std::convert::Infallible;
 use std::pin::pin;
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tracing::debug;
 
@@ -114,6 +117,19 @@ impl WatchSocket {
             sent.map_err(|_| Closed::Disconnected)?;
         }
         self.flush().await
+    }
+
+    /// Sends the concatenated chunks as one text message, without keeping all of them in memory.
+    pub(super) async fn send_chunks(&mut self, chunks: impl Iterator<Item = Vec<u8>>) -> Result<(), Closed> {
+        let mut chunks = chunks.peekable();
+        let mut kind = Data::Text;
+        while let Some(chunk) = chunks.next() {
+            let is_final = chunks.peek().is_none();
+            self.send(vec![Message::Frame(Frame::message(chunk, OpCode::Data(kind), is_final))]).await?;
+            kind = Data::Continue;
+            yield_now().await;
+        }
+        Ok(())
     }
 
     /// Handles pings and incoming frames until `next` resolves.

@@ -158,6 +158,7 @@ fn expected(method: &str, route: &str) -> Expected {
             "GET",
             "members" | "services" | "prometheus/targets" | "owners/{key}" | "seen/{node}/{generation}",
         ) => Expected::Status(200),
+        ("GET", "watch/services") => Expected::Status(426),
         ("GET", "dns") => Expected::Status(404),
         ("GET", "watch" | "watch/cluster" | "watch/owners/{key}") => Expected::Stream,
         _ => Expected::Refused,

@@ -1,0 +1,96 @@
+//! The watch of service instances. Each message lists all selected instances, and its ID is a hash of that list.
+
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::socket::{self, Closed, Source, WatchSocket};
+use crate::cluster::Updates;
+use crate::http::admission::Admission;
+use crate::http::policy::{Policy, ScopeRule};
+use crate::http::problem::{Failure, QueryString, problem};
+use crate::http::routes::Routes;
+use crate::http::service_query::ServiceQuery;
+use crate::read::{Interrupted, Reader, json};
+use crate::runtime::convert;
+use crate::runtime::gate::Need;
+use axum::Extension;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::response::Response;
+use rumormill_api::{Catalog, InstanceView, Role};
+use std::convert::Infallible;
+use std::sync::Arc;
+use tokio::task::yield_now;
+use utoipa_axum::routes;
+use xxhash_rust::xxh3::Xxh3Default;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().api(routes!(watch_services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+}
+
+/// Streams the selected service instances over a WebSocket.
+///
+/// The client offers the subprotocol `rumormill.watch.v1`, and can offer its token as a second one. Each message is a
+/// JSON object with `"event": "change"`, an `id`, and the `services` that `GET services` would list. The node sends the
+/// current list, and then each list that differs from the previous one, at most ten times per second.
+#[utoipa::path(get, path = "/watch/services", tag = "cluster", params(
+    ("name" = Option<String>, Query, description = "As for `GET services`"),
+    ("label" = Option<Vec<String>>, Query, description = "As for `GET services`"),
+    ("tag" = Option<Vec<String>>, Query, description = "As for `GET services`"),
+    ("select" = Option<String>, Query, pattern = "^healthiest$", description = "As for `GET services`"),
+    ("last_event_id" = Option<String>, Query, description = "The ID of the last message that the client received. The current list is omitted if it still has this ID"),
+), responses(
+    (status = 101, description = "The WebSocket is open"),
+    (status = 426, description = "The request is not a WebSocket handshake"),
+))]
+async fn watch_services(
+    reader: Reader,
+    Extension(admission): Extension<Admission>,
+    QueryString(mut pairs): QueryString<Vec<(String, String)>>,
+    request: Request,
+) -> Result<Response, Failure> {
+    let last_id = pairs.extract_if(.., |(name, _)| name == "last_event_id").last().map(|(_, id)| id);
+    let query = ServiceQuery::parse(pairs)?;
+    if let Some(name) = &query.unknown {
+        let detail = format!("unknown parameter '{name}'; use name, label, tag, select or last_event_id");
+        return Err(problem(StatusCode::BAD_REQUEST, "invalid-query", "Invalid query", detail));
+    }
+    let node = reader.node().clone();
+    let catalogs = node.watch_catalog().await?;
+    socket::respond(ServiceWatch { reader, query, catalogs, last_id }, request, admission, node)
+}
+
+struct ServiceWatch {
+    reader: Reader,
+    query: ServiceQuery,
+    catalogs: Updates<Arc<Catalog>>,
+    /// The ID of the list that the client has.
+    last_id: Option<String>,
+}
+
+impl Source for ServiceWatch {
+    async fn send_to(mut self, socket: &mut WatchSocket) -> Result<Infallible, Closed> {
+        loop {
+            let catalog = socket.wait_for(self.catalogs.next()).await?.ok_or(Closed::Stopping)?;
+            self.reader.check().map_err(Interrupted::from)?;
+            let positions = self.query.positions(&catalog).into_iter();
+            let instances: Vec<&InstanceView> =
+                positions.map(|position| &catalog.instances[position]).collect();
+            let id = list_id(&instances).await;
+            if self.last_id.as_ref() == Some(&id) {
+                continue;
+            }
+            let prefix = format!(r#"{{"event":"change","id":"{id}","services":"#);
+            socket.send_chunks(json::array(&prefix, instances.iter(), "}".to_owned())).await?;
+            self.last_id = Some(id);
+        }
+    }
+}
+
+async fn list_id(instances: &[&InstanceView]) -> String {
+    let mut hasher = Xxh3Default::new();
+    for chunk in json::array("", instances.iter(), String::new()) {
+        hasher.update(&chunk);
+        yield_now().await;
+    }
+    convert::hash(hasher.digest())
+}
