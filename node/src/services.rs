@@ -333,3 +333,6 @@ impl NodeHandle {
         self.change_registry(move |registry, _| registry.deregister(&name)).await
     }
 }
+
+#[cfg(test)]
+mod tests;

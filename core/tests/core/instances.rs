@@ -9,8 +9,9 @@ use rumormill_core::rng::Rng;
 use rumormill_core::store::{Key, Store};
 use rumormill_core::wire::{self, Hello};
 use rumormill_core::{
-    Codec, Duration, Engine, EngineConfig, Event, Generation, Health, Incarnation, Input, Instance,
-    InvalidMetadata, LinkId, MessageKind, Output, Service, Tags, TtlCheck, Tuning, Value, Weights,
+    CheckResult, Codec, Duration, Engine, EngineConfig, Event, Generation, Health, Incarnation, Input,
+    Instance, InvalidMetadata, LinkId, MessageKind, Output, Service, TaggedAddress, Tags, TtlCheck, Tuning,
+    Value, Weights,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -105,6 +106,9 @@ fn every_field_of_an_instance_replicates_in_both_codecs() {
         let mut check = TtlCheck::new("service:shop:1");
         (check.name, check.notes, check.deregister_after_ms) = ("TTL".into(), "notes".into(), Some(9));
         (full.weights, full.check, full.persist) = (Some(Weights::new(7, 0)), Some(check), true);
+        full.checks = vec![CheckResult::new("http", Health::Degraded, "HTTP 429")];
+        full.tagged_addresses = vec![TaggedAddress::new("wan", "192.0.2.1", 80)];
+        full.tag_override = true;
         let mut unlabelled = instance("shop", 2);
         unlabelled.labels = Some(Vec::new());
         register(&mut net, "c", [full, unlabelled, Service::new("plain").into()]);

@@ -3,6 +3,7 @@
 use crate::nodes::{Node, Program, until};
 use anyhow::{Context, ensure};
 use serde_json::Value;
+use std::net::TcpListener;
 
 /// Number of instances of one service, which is more than version 0.1 can list for one member.
 const SHOPS: usize = 40;
@@ -77,6 +78,44 @@ pub(crate) fn versions_share_instances(released: &Program, current: &Program) ->
     let upgraded = Node::start_at(current, "svc-old", &listen, &arguments)?;
     until("the restored instances", || Ok(services(current, &upgraded)? == expected))?;
     Ok(format!("{} instances on both versions", expected.len()))
+}
+
+/// Checks that a released node lists the combined health of an instance with several checks, and that it does not
+/// list that instance as healthy after a downgrade.
+pub(crate) fn released_nodes_show_combined_health(
+    released: &Program,
+    current: &Program,
+) -> anyhow::Result<String> {
+    let data = current.home().join("checks").display().to_string();
+    let old = Node::start(released, "check-old", &[])?;
+    let arguments = ["--join", old.url(), "--data-dir", &data, "--check-networks", "client"];
+    let mut owner = Node::start(current, "check-owner", &arguments)?;
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let add =
+        format!("service add shop --persist --check-interval-ms 1000 --check-http {}/healthz", old.url());
+    owner.ask(&format!("{add} --check-tcp {}", listener.local_addr()?))?;
+    let new = Node::start(current, "check-new", &["--join", old.url()])?;
+    let all_list = |health: &str| {
+        let lists =
+            |node| anyhow::Ok(services(current, node)?.iter().map(|shop| &shop["health"]).eq([health]));
+        until(&format!("both versions to list shop as {health}"), || Ok(lists(&old)? && lists(&new)?))
+    };
+    all_list("up")?;
+    drop(listener);
+    all_list("down")?;
+    owner.ask(&add)?;
+    all_list("up")?;
+
+    let listen = owner.url().trim_start_matches("http://").to_owned();
+    owner.stop()?;
+    let mut downgraded = Node::start_at(released, "check-owner", &listen, &arguments[..4])?;
+    let listed = services(current, &downgraded)?;
+    ensure!(listed.len() == usize::from(!released.is_before_0_2()?), "the downgraded node lists {listed:?}");
+    ensure!(listed.iter().all(|shop| shop["health"] == "down"), "an unchecked instance is healthy");
+    downgraded.stop()?;
+    let _owner = Node::start_at(current, "check-owner", &listen, &arguments)?;
+    all_list("up")?;
+    Ok("both versions follow the checks".to_owned())
 }
 
 /// Runs a `service` command with the current binary, because version 0.1.0 does not have it.

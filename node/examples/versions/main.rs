@@ -43,6 +43,9 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
             instances::versions_share_instances(released, current)
         }
     })?;
+    check("registered checks in a mixed cluster", || {
+        instances::released_nodes_show_combined_health(released, current)
+    })?;
     check("new tokens on a released node", || tokens::released_node_enforces_claims(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;
     [2, 3, 5].into_iter().try_for_each(|count| {

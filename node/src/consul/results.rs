@@ -70,3 +70,18 @@ fn maintenance(id: String, name: &str, reason: &str) -> CheckResult {
     result.notes = reason.to_owned();
     result
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn instance_is_not_passing_if_a_relay_has_dropped_the_failing_node_check() {
+        let checks = [CheckResult::new("http", Health::Up, "")];
+        let view = json!({ "node": "a", "name": "web", "health": "down", "reason": "", "tags": {}, "checks": checks });
+        let view = serde_json::from_value(view).expect("an instance");
+        assert_eq!(of_instance(&view, &[CheckResult::new("ttl", Health::Down, "")])[0].health, Health::Up);
+        assert_eq!(of_instance(&view, &[])[0].health, Health::Down);
+    }
+}

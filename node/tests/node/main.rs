@@ -29,6 +29,8 @@ mod history;
 mod capacity;
 /// Service instances and Prometheus service discovery.
 mod instances;
+/// Health checks that are registered through the native API.
+mod checks;
 /// Assignment of keys to owner nodes.
 mod owners;
 /// Invalid frames, and a hand-written gossip client.

@@ -1,10 +1,13 @@
 use super::fixture::Fixture;
 use super::services::becomes;
-use super::signal;
+use super::{signal, until};
+use crate::checks::Site;
 use data_encoding::BASE64;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 use rustix::process::Signal;
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ServerConfig, ServerConnection, StreamOwned, SupportedProtocolVersion};
 use serde_json::{Value, json};
@@ -35,7 +38,9 @@ fn serve_tls(
 ) -> String {
     let key = PrivateKeyDer::try_from(key.serialize_der()).expect("a valid key");
     let builder = ServerConfig::builder_with_protocol_versions(&[version]).with_no_client_auth();
-    let config = Arc::new(builder.with_single_cert(vec![certificate.clone()], key).expect("a matching key"));
+    let certified =
+        CertifiedKey::new(vec![certificate.clone()], any_supported_type(&key).expect("a supported key"));
+    let config = Arc::new(builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified))));
     let wrap =
         move |stream| StreamOwned::new(ServerConnection::new(config.clone()).expect("a connection"), stream);
     format!("https://{}/health", serve("HTTP/1.1 200 OK".to_owned(), wrap))
@@ -43,6 +48,14 @@ fn serve_tls(
 
 fn pem(der: &[u8]) -> String {
     format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", BASE64.encode(der))
+}
+
+fn as_version_1(der: &[u8]) -> CertificateDer<'static> {
+    let version_3 = [0xa0, 3, 2, 1, 2];
+    let start = der.windows(version_3.len()).position(|bytes| bytes == version_3).expect("a version field");
+    let mut changed = der.to_vec();
+    changed[start + version_3.len() - 1] = 0;
+    changed.into()
 }
 
 fn declare(fixture: &Fixture, checks: &[(&str, Value)]) {
@@ -88,7 +101,9 @@ fn https_check_verifies_the_certificate() {
     };
     let (by_address, by_name) = (issued("127.0.0.1", &TLS12), issued("shop.test", &TLS13));
     let [pinned, outdated] = [&other, &expired].map(|it| serve_tls(it.der(), it.key(), &TLS13));
+    let version_1 = serve_tls(&as_version_1(ca.der()), ca.key(), &TLS13);
     let cases = [
+        ("version-1", json!({ "http": version_1, "ca": "ca.pem" }), "down", "X.509 version 1"),
         ("issued", json!({ "http": by_address, "ca": "ca.pem" }), "up", "HTTP 200"),
         ("named", json!({ "http": by_name, "ca": "ca.pem", "server_name": "shop.test" }), "up", "HTTP 200"),
         ("self-signed", json!({ "http": pinned, "ca": "other.pem" }), "up", "HTTP 200"),
@@ -103,9 +118,65 @@ fn https_check_verifies_the_certificate() {
         becomes(&fixture, name, health, reason);
     }
 
-    let services = format!("services: [{{name: system, check: {{http: '{by_address}'}}}}]");
+    let services = format!("services: [{{name: system, check: {{http: '{by_address}', interval_ms: 100}}}}]");
     fixture.write("system.yaml", &format!("join: ['{}']\n{services}", fixture.node.url));
-    let _node =
-        fixture.spawn("SSL_CERT_FILE=ca.pem exec rumormill run --listen 127.0.0.1:0 --config system.yaml");
+    fixture.write("system.pem", &pem(other.der()));
+    let node = fixture
+        .spawn("SSL_CERT_FILE=system.pem exec rumormill run --listen 127.0.0.1:0 --config system.yaml");
+    becomes(&fixture, "system", "down", "not trusted");
+    fixture.write("system.pem", &pem(ca.der()));
+    signal(Signal::HUP, node.0.0.id());
     becomes(&fixture, "system", "up", "HTTP 200");
+}
+
+#[test]
+fn declared_check_sends_server_name_and_explains_a_failure() {
+    let fixture = Fixture::new("probe-output", "");
+    let site = Site::start(503);
+    let url = format!("http://user:secret@{}/health?key=secret", site.address);
+    let quiet_site = Site::start(503);
+    let verbose = json!({ "http": url, "server_name": "shop.test", "output": true, "interval_ms": 100, "timeout_ms": 60_000 });
+    declare(&fixture, &[("verbose", verbose), ("quiet", json!({ "http": quiet_site.url() }))]);
+
+    let first = becomes(&fixture, "verbose", "down", &format!("HTTP 503 ({}): body 1", site.url()));
+    let request = until("further responses", || site.requests().get(3).cloned());
+    assert!(request.contains(&format!("host: shop.test:{}\n", site.address.port())), "{request}");
+    assert_eq!(becomes(&fixture, "verbose", "down", ""), first, "a new body is not published");
+    assert!(!becomes(&fixture, "quiet", "down", "HTTP 503").to_string().contains("body"));
+    site.set_status(301);
+    assert!(!becomes(&fixture, "verbose", "up", "HTTP 301").to_string().contains("body"));
+}
+
+#[test]
+fn service_add_registers_checks_that_survive_a_kill() {
+    let key = KeyPair::generate().expect("generate a key");
+    let certificate = CertificateParams::default().self_signed(&key).expect("sign a certificate");
+    let url = serve_tls(certificate.der(), &key, &TLS13);
+    let site = Site::start(200);
+    let add = format!(
+        "rumormill service add web --check-http {url} --check-tcp {} --check-interval-ms 1000",
+        site.address
+    );
+    let mut fixture = Fixture::new("probe-registered", "");
+    fixture.fails(&add, 1, "check_networks");
+    fixture.fails("rumormill service add web --check-interval-ms 1000", 2, "--check-http");
+    fixture.fails("rumormill run --check-networks 127.0.0.1/33 --print-config", 2, "is not a network");
+
+    fixture.write("node.yaml", "check_networks: [client]\ndata_dir: data");
+    fixture.restart_node();
+    fixture.run(&add);
+    becomes(&fixture, "web", "down", "CA certificates");
+    fixture.run(&format!("{add} --check-skip-verify --persist"));
+    fixture.restart_node();
+    assert_eq!(becomes(&fixture, "web", "up", "HTTP 200")["checks"][1]["kind"], "tcp");
+}
+
+#[test]
+fn command_check_does_not_inherit_the_notification_socket() {
+    let fixture = Fixture::new("probe-notify", "");
+    let check = json!({ "command": ["sh", "-c", "echo ${NOTIFY_SOCKET-unset} >seen"] });
+    fixture.write("notify.yaml", &json!({ "services": [{ "name": "job", "check": check }] }).to_string());
+    let _node = fixture
+        .spawn("NOTIFY_SOCKET=$PWD/socket exec rumormill run --listen 127.0.0.1:0 --config notify.yaml");
+    fixture.holds("seen", "unset\n");
 }

@@ -12,6 +12,8 @@ mod keys;
 mod rejections;
 /// Registration, TTL checks and maintenance.
 mod registration;
+/// Network checks, separately registered checks, and checks of a whole node.
+mod checks;
 /// Tokens that are limited to key prefixes.
 mod scopes;
 /// The settings of the binary.
