@@ -13,9 +13,12 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 const CHECKS: usize = 500;
+
+/// Number of concurrent registrations, which share a write to the disk.
+const CLIENTS: usize = 25;
 
 /// Duration of each measurement.
 const SPAN: Duration = Duration::from_secs(20);
@@ -99,7 +102,8 @@ impl Node {
             .args(["--consul", &consul.to_string(), "--data-dir"])
             .arg(home.join("data"))
             .env("XDG_CONFIG_HOME", &home)
-            .stdin(Stdio::null())
+            .arg("--until-stdin-ends")
+            .stdin(Stdio::piped())
             .spawn()?;
         let node = Self { child, consul, home };
         for _ in 0..300 {
@@ -112,7 +116,15 @@ impl Node {
     }
 
     fn register(&self, name: &str, address: SocketAddr) -> Result<()> {
-        for number in 0..CHECKS {
+        thread::scope(|scope| {
+            let start = |client| scope.spawn(move || self.register_share(client, name, address));
+            let clients: Vec<_> = (0..CLIENTS).map(start).collect();
+            clients.into_iter().try_for_each(|client| client.join().expect("a client does not panic"))
+        })
+    }
+
+    fn register_share(&self, client: usize, name: &str, address: SocketAddr) -> Result<()> {
+        for number in (client..CHECKS).step_by(CLIENTS) {
             let check = format!(r#"{{"HTTP": "http://{address}/{number}", "Interval": "1s"}}"#);
             let body = format!(r#"{{"Name": "{name}", "ID": "{name}-{number}", "Check": {check}}}"#);
             self.request("PUT", "agent/service/register", &body)?;

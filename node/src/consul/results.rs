@@ -77,7 +77,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn instance_is_not_passing_if_a_relay_has_dropped_the_failing_node_check() {
+    fn outdated_or_incomplete_results_do_not_hide_the_combined_health() {
         let checks = [CheckResult::new("http", Health::Up, "")];
         let view = json!({ "node": "a", "name": "web", "health": "down", "reason": "", "tags": {}, "checks": checks });
         let view = serde_json::from_value(view).expect("an instance");

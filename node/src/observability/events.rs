@@ -335,7 +335,8 @@ impl Listener<Store> for Events {
     }
 
     fn on_notice(&mut self, notice: Notice, engine: &Engine<Store>, now: Instant) {
-        if let Notice::NodeChecksChanged { .. } = notice {
+        // A burst of merge reports could displace the other notice from the engine's queue.
+        if matches!(notice, Notice::NodeChecksChanged { .. } | Notice::ClustersMerged { .. }) {
             self.catalog = None;
             self.cluster.send_modify(|_| {});
         }
