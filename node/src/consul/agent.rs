@@ -2,6 +2,7 @@
 
 use super::context::Context;
 use super::error::Error;
+use super::filter::Selection;
 use super::objects::{Cluster, Filter, Instance, Node};
 use super::params::Params;
 use super::route::AgentView;
@@ -21,6 +22,7 @@ const CONSUL_VERSION: &str = "1.8.0";
 pub(super) async fn read(
     context: &Context,
     view: &AgentView,
+    selection: &Selection,
     params: &Params,
     headers: &HeaderMap,
 ) -> Result<Response, Error> {
@@ -52,7 +54,7 @@ pub(super) async fn read(
             return Ok(health(view, &instances, is_text));
         }
     };
-    Ok(Json(body).into_response())
+    Ok(Json(selection.apply(body)).into_response())
 }
 
 /// Returns all members, and those instances of this node that `view` needs. Unlike in the replicated catalog, the

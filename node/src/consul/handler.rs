@@ -3,6 +3,7 @@
 use super::blocking::Blocking;
 use super::context::Context;
 use super::error::Error;
+use super::filter::Selection;
 use super::params::Params;
 use super::query::Query;
 use super::route::Route;
@@ -72,6 +73,7 @@ impl Handler {
         }
         unsupported::check_scope(&params, &context.datacenter)?;
         unsupported::check_headers(&head.headers)?;
+        let selection = Selection::parse(&route, &params)?;
         let node = &context.node.with_author(permissions.name());
         let reader = &permissions.reader(node);
         let credential = reader.credential();
@@ -86,9 +88,12 @@ impl Handler {
             Route::Key(name) => {
                 self.read(Query::Keys(keys::Read::parse(name, &params, reader)?), &params, reader).await?
             }
-            Route::Cluster(view) => self.read(Query::of_cluster(view, &params)?, &params, reader).await?,
+            Route::Cluster(view) => {
+                self.read(Query::of_cluster(view, selection, &params)?, &params, reader).await?
+            }
             Route::Agent(view) => {
-                while_valid(credential, agent::read(context, &view, &params, &head.headers)).await??
+                while_valid(credential, agent::read(context, &view, &selection, &params, &head.headers))
+                    .await??
             }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader(node).as_slice()).into_response(),

@@ -31,6 +31,7 @@ mod error;
 // Reads and blocking queries
 mod blocking;
 mod query;
+mod filter;
 mod answer;
 mod index;
 // Endpoints

@@ -3,6 +3,7 @@
 use super::answer::Answer;
 use super::context::Context;
 use super::error::Error;
+use super::filter::Selection;
 use super::objects::{Cluster, Filter};
 use super::params::Params;
 use super::route::View;
@@ -10,48 +11,36 @@ use super::{catalog, health, keys};
 use crate::read::{Interrupted, Reader};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// A read without the parameters that control blocking. Equal queries have equal results.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Query {
     Keys(keys::Read),
-    Cluster(View, Filter),
+    Cluster(View, Filter, Selection),
 }
 
 impl Query {
-    pub(super) fn of_cluster(view: View, params: &Params) -> Result<Self, Error> {
+    pub(super) fn of_cluster(view: View, selection: Selection, params: &Params) -> Result<Self, Error> {
         if let View::State(state) = &view {
             health::check_state(state)?;
         }
-        Ok(Self::Cluster(view, Filter::parse(params)?))
+        Ok(Self::Cluster(view, Filter::parse(params)?, selection))
     }
 
     pub(super) fn can_block(&self) -> bool {
-        !matches!(self, Self::Cluster(View::Datacenters, _))
+        !matches!(self, Self::Cluster(View::Datacenters, ..))
     }
 
     pub(super) async fn evaluate(&self, context: &Context, reader: &Reader) -> Result<Answer, Error> {
-        let (view, filter) = match self {
+        let (view, filter, selection) = match self {
             Self::Keys(read) => return Ok(read.evaluate(reader).await?),
-            Self::Cluster(view, filter) => (view, filter),
+            Self::Cluster(view, filter, selection) => (view, filter, selection),
         };
         let snapshot = context.catalog().await?;
-        let cluster = &Cluster::new(context, &snapshot, filter);
-        let (endpoint, name, body) = match view {
-            View::Datacenters => ("catalog/datacenters", "", json!([context.datacenter])),
-            View::Nodes => ("catalog/nodes", "", catalog::nodes(cluster)),
-            View::Node(name) => ("catalog/node/", name.as_str(), catalog::node(cluster, name)),
-            View::Services => ("catalog/services", "", catalog::services(cluster)),
-            View::Service(name) => ("catalog/service/", name.as_str(), catalog::service(cluster, name)),
-            View::ServiceHealth(name) => ("health/service/", name.as_str(), health::service(cluster, name)),
-            View::ServiceChecks(name) => {
-                ("health/checks/", name.as_str(), health::service_checks(cluster, name))
-            }
-            View::NodeChecks(name) => ("health/node/", name.as_str(), health::node_checks(cluster, name)),
-            View::State(state) => ("health/state/", state.as_str(), health::state(cluster, state)),
-        };
-        Ok(Answer::at(&format!("/v1/{endpoint}{name}"), &body))
+        let cluster = Cluster::new(context, &snapshot, filter);
+        let body = body(view, selection, &cluster, context);
+        Ok(Answer::at(&path(view), &body))
     }
 
     /// Returns a stream that yields whenever the result may have changed since this call.
@@ -60,5 +49,35 @@ impl Query {
             Self::Keys(read) => read.changes(reader).await?.boxed(),
             Self::Cluster(..) => reader.node().catalog_changes().await?.boxed(),
         })
+    }
+}
+
+fn body(view: &View, selection: &Selection, cluster: &Cluster<'_>, context: &Context) -> Value {
+    match view {
+        View::Datacenters => json!([context.datacenter]),
+        View::Nodes => selection.apply(catalog::nodes(cluster)),
+        View::Node(name) => catalog::node(cluster, name, selection),
+        View::NodeServices(name) => catalog::node_services(cluster, name, selection),
+        View::Services => catalog::services(cluster, selection),
+        View::Service(name) => selection.apply(catalog::service(cluster, name)),
+        View::ServiceHealth(name) => selection.apply(health::service(cluster, name)),
+        View::ServiceChecks(name) => selection.apply(health::service_checks(cluster, name)),
+        View::NodeChecks(name) => selection.apply(health::node_checks(cluster, name)),
+        View::State(state) => selection.apply(health::state(cluster, state)),
+    }
+}
+
+fn path(view: &View) -> String {
+    match view {
+        View::Datacenters => "/v1/catalog/datacenters".to_owned(),
+        View::Nodes => "/v1/catalog/nodes".to_owned(),
+        View::Node(name) => format!("/v1/catalog/node/{name}"),
+        View::NodeServices(name) => format!("/v1/catalog/node-services/{name}"),
+        View::Services => "/v1/catalog/services".to_owned(),
+        View::Service(name) => format!("/v1/catalog/service/{name}"),
+        View::ServiceHealth(name) => format!("/v1/health/service/{name}"),
+        View::ServiceChecks(name) => format!("/v1/health/checks/{name}"),
+        View::NodeChecks(name) => format!("/v1/health/node/{name}"),
+        View::State(state) => format!("/v1/health/state/{state}"),
     }
 }

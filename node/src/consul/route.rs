@@ -40,6 +40,7 @@ pub(super) enum View {
     Datacenters,
     Nodes,
     Node(String),
+    NodeServices(String),
     Services,
     Service(String),
     ServiceHealth(String),
@@ -65,6 +66,7 @@ type Named = fn(String) -> Route;
 /// The endpoints whose path ends with a name or ID. The first matching prefix applies.
 const NAMED: &[(&str, Named)] = &[
     ("catalog/node/", |name| Route::Cluster(View::Node(name))),
+    ("catalog/node-services/", |name| Route::Cluster(View::NodeServices(name))),
     ("catalog/service/", |name| Route::Cluster(View::Service(name))),
     ("health/service/", |name| Route::Cluster(View::ServiceHealth(name))),
     ("health/checks/", |name| Route::Cluster(View::ServiceChecks(name))),

@@ -89,13 +89,6 @@ pub(super) fn check_headers(headers: &HeaderMap) -> Result<(), Error> {
 
 /// Rejects the parameters that select data. Ignoring one would return data that the client did not request.
 pub(super) fn check_scope(params: &Params, datacenter: &str) -> Result<(), Error> {
-    if params.all("filter").next().is_some() {
-        return Err(invalid(
-            "filter",
-            "Rumormill has no filter expressions, and ignoring one would return excluded results. Use the \
-             parameters tag and node-meta, or filter in the client.",
-        ));
-    }
     if let Some(other) = params.all("dc").find(|dc| !dc.eq_ignore_ascii_case(datacenter)) {
         let text = format!(
             "Rumormill does not forward requests to other datacenters: this is '{datacenter}', not '{other}'. \

@@ -6,6 +6,8 @@ mod access;
 mod blocking;
 /// Nodes, services and health.
 mod catalog;
+/// The parameter `filter`.
+mod filter;
 /// The endpoint `kv`.
 mod keys;
 /// Unsupported features and invalid requests.

@@ -61,12 +61,10 @@ async fn flags_other_than_0_get_400() {
 }
 
 #[tokio::test]
-async fn filters_and_other_scopes_get_400() {
+async fn other_scopes_get_400() {
     let agent = start().await;
     for request in ["GET catalog/services", "GET health/service/web", "GET agent/services", "DELETE kv/k"] {
         for (parameter, part) in [
-            ("filter=Service.Port==80", "no filter"),
-            ("filter=&filter=x", "no filter"),
             ("dc=dc2", "consul_datacenter"),
             ("dc=a%0Ab", "'a b'"),
             ("ns=team", "no namespaces"),

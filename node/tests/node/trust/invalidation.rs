@@ -14,12 +14,13 @@ const HOUR: Duration = Duration::from_secs(3_600);
 /// The name of the key and of the service that are written after the token has become invalid. It sorts last.
 const LATER: &str = "zz-later";
 
-const CONSUL_BLOCKING_READS: [&str; 11] = [
+const CONSUL_BLOCKING_READS: [&str; 12] = [
     "kv/zz-later?",
     "kv/zz?recurse",
     "kv/zz?keys",
     "catalog/nodes?",
     "catalog/node/a?",
+    "catalog/node-services/a?",
     "catalog/services?",
     "catalog/service/zz-later?",
     "health/service/zz-later?",

@@ -1,0 +1,77 @@
+//! The parameter `filter`, which selects the elements of a response with a boolean expression.
+//!
+//! An expression is checked against the type of the elements when it is parsed. A misspelt selector is therefore
+//! rejected even if there are no elements, and evaluation cannot fail.
+
+mod lexer;
+mod parser;
+mod schema;
+mod expression;
+
+use super::error::Error;
+use super::params::Params;
+use super::route::{AgentView, Route, View};
+use axum::http::StatusCode;
+use expression::Expression;
+use schema::Type;
+use serde_json::Value;
+
+/// The filter of a request. Without an expression, it selects every element.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Selection(Option<Expression>);
+
+impl Selection {
+    pub(super) fn parse(route: &Route, params: &Params) -> Result<Self, Error> {
+        let mut filters = params.all("filter");
+        let Some(text) = filters.next() else {
+            return Ok(Self(None));
+        };
+        if filters.next().is_some() {
+            return Err(rejection("a request can have only one filter; combine them with 'and'"));
+        }
+        let Some(element) = element_type(route) else {
+            return Err(rejection("this endpoint has no filter; remove the parameter"));
+        };
+        let expression = parser::parse(text, element).map_err(|cause| rejection(&cause))?;
+        Ok(Self(Some(expression)))
+    }
+
+    /// Returns `true` if an element is selected. The element is built only if there is an expression.
+    pub(super) fn includes(&self, element: impl FnOnce() -> Value) -> bool {
+        self.0.as_ref().is_none_or(|expression| expression.matches(&element()))
+    }
+
+    /// Returns the selected elements of a list or map.
+    pub(super) fn apply(&self, mut elements: Value) -> Value {
+        let Some(expression) = &self.0 else {
+            return elements;
+        };
+        match &mut elements {
+            Value::Array(list) => list.retain(|element| expression.matches(element)),
+            Value::Object(map) => map.retain(|_, element| expression.matches(element)),
+            _ => {}
+        }
+        elements
+    }
+}
+
+/// Returns the type of the elements that an endpoint filters, or `None` if it has no filter.
+fn element_type(route: &Route) -> Option<Type> {
+    match route {
+        Route::Cluster(View::Nodes) => Some(schema::NODE),
+        Route::Cluster(View::Node(_) | View::NodeServices(_)) | Route::Agent(AgentView::Services) => {
+            Some(schema::SERVICE)
+        }
+        Route::Cluster(View::Services | View::Service(_)) => Some(schema::CATALOG_ENTRY),
+        Route::Cluster(View::ServiceHealth(_)) => Some(schema::HEALTH_ENTRY),
+        Route::Cluster(View::ServiceChecks(_) | View::NodeChecks(_) | View::State(_))
+        | Route::Agent(AgentView::Checks) => Some(schema::CHECK),
+        Route::Agent(AgentView::Members) => Some(schema::MEMBER),
+        _ => None,
+    }
+}
+
+fn rejection(cause: &str) -> Error {
+    let text = format!("invalid filter: {cause}");
+    Error::unsupported(StatusCode::BAD_REQUEST, "filter", &text)
+}
