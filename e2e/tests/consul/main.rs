@@ -5,10 +5,12 @@
 
 // Tests
 mod command_line;
+mod filters;
 mod libraries;
 mod oracle;
 mod prometheus;
 mod protocol;
+mod sequences;
 mod timing;
 mod traefik;
 // Helpers
@@ -17,6 +19,8 @@ mod http;
 mod node;
 mod outside;
 mod recipe;
+mod random;
+mod reference;
 mod servers;
 #[path = "../../../node/tests/node/commands/process.rs"]
 #[expect(dead_code, reason = "the node's own tests use the other helpers")]
@@ -48,6 +52,8 @@ fn main() -> ExitCode {
         traefik::key_provider_sees_every_change,
         traefik::two_instances_on_one_node_get_traffic_before_and_after_a_restart,
         oracle::responses_equal_those_of_consul,
+        sequences::random_requests_have_the_same_effect_as_in_consul,
+        filters::random_filters_select_the_same_elements_as_in_consul,
         command_line::watch_sees_every_change,
         command_line::keys_and_services_can_be_managed,
         command_line::lock_fails_with_the_reason_and_runs_nothing,

@@ -1,0 +1,104 @@
+//! The requests that a node treats differently from Consul. `docs/consul.md` must list each case.
+//!
+//! Consul receives other requests that have the documented effect, so the comparison still covers that effect.
+
+use super::generate::Request;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+const REGISTER: &str = "agent/service/register";
+
+struct EmbeddedCheck<'a> {
+    id: String,
+    definition: &'a Value,
+}
+
+/// Returns `true` if a node must reject a request that Consul may accept.
+pub(super) fn must_be_rejected(request: &Request) -> bool {
+    request.is_unsupported || repeats_a_check_id(request) || has_list_as_duration(request)
+}
+
+/// Returns `true` if a duration has the wrong type. Consul ignores such a field.
+fn has_list_as_duration(request: &Request) -> bool {
+    let durations = ["TTL", "Interval", "Timeout", "DeregisterCriticalServiceAfter"];
+    durations.iter().any(|name| request.body.contains(&format!("\"{name}\":[")))
+}
+
+/// Returns `true` if a registration has two checks with one ID. Consul keeps the last one, and a node rejects them.
+fn repeats_a_check_id(request: &Request) -> bool {
+    let body = serde_json::from_str(&request.body).unwrap_or_default();
+    let mut ids = BTreeSet::new();
+    embedded_checks(&body).into_iter().any(|check| !ids.insert(check.id))
+}
+
+/// Returns the equivalent for Consul of a well-formed request. `checks` are Consul's current checks.
+pub(super) fn for_consul(request: &Request, checks: &Value) -> Vec<Request> {
+    let mut body: Value = serde_json::from_str(&request.body).unwrap_or_default();
+    if request.path.starts_with(REGISTER) {
+        return registration(&request.path, body, checks);
+    }
+    // A node ignores unknown fields in a heartbeat.
+    if request.path.starts_with("agent/check/update/") {
+        body = json!({ "Status": field(&body, "Status"), "Output": field(&body, "Output") });
+        return vec![Request::put(request.path.clone(), body.to_string())];
+    }
+    // Enabling maintenance again replaces its reason.
+    if let Some((endpoint, _)) = request.path.split_once("?enable=") {
+        return vec![Request::put(format!("{endpoint}?enable=false"), String::new()), request.clone()];
+    }
+    vec![request.clone()]
+}
+
+fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> {
+    // A node ignores an empty object in the list of checks.
+    for name in ["Checks", "checks"] {
+        if let Some(Value::Array(list)) = service.get_mut(name) {
+            list.retain(|check| *check != json!({}));
+        }
+    }
+    let mut requests = vec![Request::put(path.to_owned(), service.to_string())];
+    // The status of an embedded TTL check also applies if the check exists.
+    for EmbeddedCheck { id, definition } in embedded_checks(&service) {
+        let status = field(definition, "Status");
+        if checks.get(&id).is_some() && field(definition, "TTL").is_string() && status.is_string() {
+            requests.push(Request::put(
+                format!("agent/check/update/{id}"),
+                json!({ "Status": status }).to_string(),
+            ));
+        }
+    }
+    // Replacing the checks does not end maintenance.
+    let id = service_id(&service);
+    if path.ends_with("replace-existing-checks=true")
+        && let Some(reason) = checks[format!("_service_maintenance:{id}")]["Notes"].as_str()
+    {
+        let path = format!("agent/service/maintenance/{id}?enable=true&reason={}", reason.replace(' ', "+"));
+        requests.push(Request::put(path, String::new()));
+    }
+    requests
+}
+
+fn embedded_checks(service: &Value) -> Vec<EmbeddedCheck<'_>> {
+    let mut definitions = vec![field(service, "Check")];
+    definitions.extend(field(service, "Checks").as_array().into_iter().flatten());
+    definitions.retain(|definition| definition.as_object().is_some_and(|fields| !fields.is_empty()));
+    let mut checks = Vec::new();
+    for (position, definition) in definitions.iter().enumerate() {
+        let id = match field(definition, "CheckID").as_str() {
+            Some(id) => id.to_owned(),
+            None if definitions.len() == 1 => format!("service:{}", service_id(service)),
+            None => format!("service:{}:{}", service_id(service), position + 1),
+        };
+        checks.push(EmbeddedCheck { id, definition });
+    }
+    checks
+}
+
+fn service_id(service: &Value) -> &str {
+    field(service, "ID").as_str().or(field(service, "Name").as_str()).unwrap_or_default()
+}
+
+/// Returns a field whose name may be in lower case.
+fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
+    object.get(name).unwrap_or(&object[name.to_lowercase()])
+}
