@@ -4,6 +4,8 @@
 mod access;
 /// The index, wake-ups and the limit on blocked requests.
 mod blocking;
+/// Requests of Vault, Nomad and HAProxy.
+mod captured;
 /// Nodes, services and health.
 mod catalog;
 /// The parameter `filter`.
