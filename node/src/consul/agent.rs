@@ -38,10 +38,7 @@ pub(super) async fn read(
             nodes.map(|node| member(context, &node)).collect()
         }
         AgentView::Services => cluster.services_on(context.node.id().as_str()),
-        AgentView::Checks => {
-            let checks = instances.iter().flat_map(Instance::checks).chain(own.registered_checks());
-            checks.map(|check| (check["CheckID"].as_str().unwrap_or_default().to_owned(), check)).collect()
-        }
+        AgentView::Checks => checks_by_id(&own, &instances),
         AgentView::Service(id) => {
             let unknown = || Error::not_found(format!("unknown service ID '{id}' on this node"));
             return service(instances.first().ok_or_else(unknown)?, params);
@@ -79,6 +76,19 @@ async fn local_catalog(context: &Context, view: &AgentView) -> Result<Catalog, E
         Some(catalog)
     });
     Ok(catalog.await?.ok_or(Stopped)?)
+}
+
+fn checks_by_id(node: &Node<'_>, instances: &[Instance<'_>]) -> Value {
+    let mut checks = json!({});
+    for check in instances.iter().flat_map(Instance::checks).chain(node.registered_checks()) {
+        let id = check["CheckID"].as_str().unwrap_or_default().to_owned();
+        // An instance without checks has a placeholder, which must not hide a registered check with the same ID.
+        let is_placeholder = check["Type"] == "";
+        if !is_placeholder || checks.get(&id).is_none() {
+            checks[id] = check;
+        }
+    }
+    checks
 }
 
 /// Responds to `agent/service/ID`. A watch sends the hash back, receives the rejection and backs off. Without a
@@ -155,7 +165,8 @@ fn member(context: &Context, node: &Node<'_>) -> Value {
     let mut tags = json!(node.member().tags);
     tags["dc"] = context.datacenter.as_str().into();
     tags["role"] = "node".into();
-    tags["build"] = CONSUL_VERSION.into();
+    // Nomad expects a revision after the version.
+    tags["build"] = format!("{CONSUL_VERSION}:rumormill").into();
     // Serf's status codes.
     let status = match node.member().status {
         Status::Joining | Status::Alive | Status::Suspect => 1,

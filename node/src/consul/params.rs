@@ -40,11 +40,19 @@ impl Params {
 
     /// Returns the value of a boolean parameter, or `None` if it is absent or empty.
     pub(super) fn boolean(&self, name: &str) -> Result<Option<bool>, Error> {
-        let parse = |text: &str| match text.to_ascii_lowercase().as_str() {
-            "true" | "t" | "1" => Ok(true),
-            "false" | "f" | "0" => Ok(false),
-            _ => Err(Error::invalid(format!("invalid value '{text}' for {name}; use true or false"))),
+        let parse = |text: &str| {
+            let invalid = || Error::invalid(format!("invalid value '{text}' for {name}; use true or false"));
+            parse_boolean(text).ok_or_else(invalid)
         };
         self.get(name).map(parse).transpose()
+    }
+}
+
+/// Parses a boolean in any spelling that Consul accepts.
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "1" => Some(true),
+        "false" | "f" | "0" => Some(false),
+        _ => None,
     }
 }

@@ -46,6 +46,10 @@ pub(super) fn adjust_consul(response: &mut Value, detail: Detail, services: &Val
         if value["CheckID"].is_string()
             && let Some(service) = value["ServiceID"].as_str().and_then(|id| services.get(id))
         {
+            if value["Name"].as_str().is_some_and(|name| name.starts_with("Service '")) {
+                let name = service["Service"].as_str().unwrap_or_default();
+                value["Name"] = format!("Service '{name}' check").into();
+            }
             value["ServiceName"] = service["Service"].clone();
             value["ServiceTags"] = service["Tags"].clone();
         }

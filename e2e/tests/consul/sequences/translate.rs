@@ -56,6 +56,10 @@ fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> 
             list.retain(|check| *check != json!({}));
         }
     }
+    // A node treats any value of this field except `true` as `false`.
+    if service["EnableTagOverride"].is_array() {
+        service["EnableTagOverride"] = false.into();
+    }
     let mut requests = vec![Request::put(path.to_owned(), service.to_string())];
     // The status of an embedded TTL check also applies if the check exists.
     for EmbeddedCheck { id, definition } in embedded_checks(&service) {

@@ -1,6 +1,7 @@
 //! The selectors of each kind of element, and the operators that apply to them.
 
 use super::expression::{Condition, Step, Test};
+use crate::consul::params::parse_boolean;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Type {
@@ -139,9 +140,7 @@ impl Type {
             (Self::Text, Operator::Equals(text)) => Some(Test::EqualsText(text)),
             (Self::Text, Operator::Contains(text)) => Some(Test::HasSubstring(text)),
             (Self::Integer, Operator::Equals(text)) => text.parse().ok().map(Test::EqualsInteger),
-            (Self::Boolean, Operator::Equals(text)) => {
-                text.to_lowercase().parse().ok().map(Test::EqualsBoolean)
-            }
+            (Self::Boolean, Operator::Equals(text)) => parse_boolean(&text).map(Test::EqualsBoolean),
             (Self::List(Self::Text), Operator::Contains(text)) => Some(Test::HasElement(text)),
             (Self::Map(_), Operator::Contains(text)) => Some(Test::HasKey(text)),
             (Self::List(_) | Self::Map(_), Operator::IsEmpty) => Some(Test::IsEmpty),

@@ -60,7 +60,7 @@ async fn native_service_is_presented_in_consuls_format() {
     let port = agent.node.local_addr().port();
     let member = json!({
         "Name": "a", "Addr": "127.0.0.1", "Port": port, "Status": 1,
-        "Tags": { "zone": "east", "dc": "lab", "role": "node", "build": "1.8.0" },
+        "Tags": { "zone": "east", "dc": "lab", "role": "node", "build": "1.8.0:rumormill" },
     });
     for (path, expected) in [
         ("catalog/datacenters", json!(["lab"])),
@@ -155,4 +155,12 @@ async fn check_changes_with_the_address_port_or_metadata_of_its_instance() {
         let after = agent.get("health/state/any").await;
         assert!(after.body != before.body && index(&after) != index(&before), "{field}");
     }
+}
+
+#[tokio::test]
+async fn instance_without_checks_does_not_hide_a_check_of_another_instance() {
+    let agent = Agent::start(node("a")).await;
+    agent.register(json!({ "Name": "web", "Checks": [{ "TTL": "1h" }, { "TTL": "1h" }] })).await;
+    agent.register(json!({ "Name": "web", "ID": "web:1" })).await;
+    assert_eq!(agent.json("agent/checks").await["service:web:1"]["Status"], "critical");
 }
