@@ -56,9 +56,9 @@ fn registration(path: &str, mut service: Value, checks: &Value) -> Vec<Request> 
             list.retain(|check| *check != json!({}));
         }
     }
-    // A node treats any value of this field except `true` as `false`.
+    // A node treats any non-empty value of this field as `true`.
     if service["EnableTagOverride"].is_array() {
-        service["EnableTagOverride"] = false.into();
+        service["EnableTagOverride"] = true.into();
     }
     let mut requests = vec![Request::put(path.to_owned(), service.to_string())];
     // The status of an embedded TTL check also applies if the check exists.
