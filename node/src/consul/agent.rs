@@ -15,20 +15,35 @@ use axum::response::{IntoResponse, Response};
 use rumormill_api::{Catalog, InstanceView};
 use rumormill_core::{Address, CheckResult, Status};
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The version of Consul that the adapter reports. Nomad places no service on an older one.
 const CONSUL_VERSION: &str = "1.8.0";
 
 pub(super) async fn read(
+    context: &Arc<Context>,
+    view: AgentView,
+    selection: Selection,
+    params: Params,
+    headers: HeaderMap,
+) -> Result<Response, Error> {
+    let load = local_catalog(context, view.clone());
+    let response = context.build_from(load, move |context, catalog| {
+        respond(context, catalog, &view, &selection, &params, &headers)
+    });
+    response.await
+}
+
+fn respond(
     context: &Context,
+    catalog: &Catalog,
     view: &AgentView,
     selection: &Selection,
     params: &Params,
     headers: &HeaderMap,
 ) -> Result<Response, Error> {
-    let catalog = local_catalog(context, view).await?;
     let filter = Filter::default();
-    let cluster = Cluster::new(context, &catalog, &filter);
+    let cluster = Cluster::new(context, catalog, &filter);
     let own = cluster.node(context.node.id().as_str()).ok_or(Stopped)?;
     let instances = cluster.instances(|_| true);
     let body = match view {
@@ -56,9 +71,8 @@ pub(super) async fn read(
 
 /// Returns all members, and those instances of this node that `view` needs. Unlike in the replicated catalog, the
 /// output of their checks is not delayed.
-async fn local_catalog(context: &Context, view: &AgentView) -> Result<Catalog, Error> {
+async fn local_catalog(context: &Context, view: AgentView) -> Result<Arc<Catalog>, Error> {
     let members = context.catalog().await?.members.clone();
-    let view = view.clone();
     let catalog = context.node.call(move |driver| {
         let registry = &driver.registry;
         let instances: Vec<_> = match &view {
@@ -73,7 +87,7 @@ async fn local_catalog(context: &Context, view: &AgentView) -> Result<Catalog, E
         let views = instances.iter().map(|instance| InstanceView::new(own, instance));
         let mut catalog = Catalog::new(members, views.collect());
         catalog.node_checks.insert(own.id.clone(), registry.node_checks());
-        Some(catalog)
+        Some(Arc::new(catalog))
     });
     Ok(catalog.await?.ok_or(Stopped)?)
 }

@@ -221,7 +221,7 @@ impl Watcher {
     }
 
     /// Evaluates the query, unless an evaluation that started after `since` has completed in the meantime.
-    async fn refresh(&self, context: &Context, since: Instant) -> Result<(), Error> {
+    async fn refresh(&self, context: &Arc<Context>, since: Instant) -> Result<(), Error> {
         let mut evaluated_at = self.evaluated_at.lock().await;
         if evaluated_at.is_some_and(|at| at > since) {
             return Ok(());
@@ -291,6 +291,7 @@ mod tests {
             cluster: "test".to_owned(),
             datacenter: "dc1".to_owned(),
             allows_cas: false,
+            building: Arc::default(),
             metrics: Metrics::register(&prometheus::Registry::new()),
         };
         let blocking = Blocking::new(Arc::new(context), 1);

@@ -92,8 +92,9 @@ impl Handler {
                 self.read(Query::of_cluster(view, selection, &params)?, &params, reader).await?
             }
             Route::Agent(view) => {
-                while_valid(credential, agent::read(context, &view, &selection, &params, &head.headers))
-                    .await??
+                let read = agent::read(&self.context, view, selection, params, head.headers.clone());
+                let response = while_valid(credential, read).await??;
+                admit_response(response, credential, node).await?
             }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader(node).as_slice()).into_response(),

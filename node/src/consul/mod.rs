@@ -136,7 +136,14 @@ impl ConsulServer {
     pub(crate) fn spawn(self, node: NodeHandle, cluster: String, frontend: Frontend) {
         let Self { listener, local, datacenter, allows_cas, pauses } = self;
         let metrics = Metrics::register(&frontend.metrics);
-        let context = Arc::new(Context { node: node.clone(), cluster, datacenter, allows_cas, metrics });
+        let context = Arc::new(Context {
+            building: Arc::default(),
+            node: node.clone(),
+            cluster,
+            datacenter,
+            allows_cas,
+            metrics,
+        });
         let connections = frontend::connection_limit(CONNECTIONS_MAX);
         // The remaining connections keep writes and heartbeats working at the limit.
         let blocked_max = connections * 4 / 5;

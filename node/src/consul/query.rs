@@ -12,6 +12,7 @@ use crate::read::{Interrupted, Reader};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// A read without the parameters that control blocking. Equal queries have equal results.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -32,15 +33,18 @@ impl Query {
         !matches!(self, Self::Cluster(View::Datacenters, ..))
     }
 
-    pub(super) async fn evaluate(&self, context: &Context, reader: &Reader) -> Result<Answer, Error> {
-        let (view, filter, selection) = match self {
-            Self::Keys(read) => return Ok(read.evaluate(reader).await?),
-            Self::Cluster(view, filter, selection) => (view, filter, selection),
-        };
-        let snapshot = context.catalog().await?;
-        let cluster = Cluster::new(context, &snapshot, filter);
-        let body = body(view, selection, &cluster, context);
-        Ok(Answer::at(&path(view), &body))
+    pub(super) async fn evaluate(&self, context: &Arc<Context>, reader: &Reader) -> Result<Answer, Error> {
+        match self.clone() {
+            Self::Keys(read) => Ok(read.evaluate(reader).await?),
+            Self::Cluster(view, filter, selection) => {
+                let answer = context.build_from(context.catalog(), move |context, catalog| {
+                    let cluster = Cluster::new(context, catalog, &filter);
+                    let body = body(&view, &selection, &cluster, context);
+                    Ok(Answer::at(&path(&view), &body))
+                });
+                answer.await
+            }
+        }
     }
 
     /// Returns a stream that yields whenever the result may have changed since this call.

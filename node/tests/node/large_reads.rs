@@ -105,6 +105,8 @@ async fn lists_of_instances_are_paged() {
     }
     assert_eq!(strings(&read(&server, "/api/v1/services").await["services"], "/id").len(), COUNT);
     assert_eq!(strings(&read(&server, "/api/v1/prometheus/targets").await, "/targets/0").len(), COUNT);
+    // A catalog of this size is evaluated on another thread.
+    assert_eq!(strings(&read(&server, "/v1/catalog/services").await["shop"], "").len(), 1);
 }
 
 /// Starts a node whose budgets have 4 MiB, and of which three copies of the set `large` fill three quarters.
