@@ -63,7 +63,7 @@ def exercise_rejections(client: consul.Consul, port: int) -> None:
     expect_error(client.session.create, "no sessions or locks")
     expect_error(lambda: client.kv.put("k", "v", cas=0), "consul_cas")
     check = consul.Check.http(f"http://127.0.0.1:{port}/", "1s")
-    expect_error(lambda: client.agent.service.register("web", check=check), "Use a TTL check")
+    expect_error(lambda: client.agent.service.register("web", check=check), "set check_networks")
     expect_error(lambda: consul.Consul(host="127.0.0.1", port=port).kv.get("k"), "Permission denied")
 
 
