@@ -128,6 +128,7 @@ pub(crate) struct Inner {
     pub(crate) address: Address,
     pub(crate) local: SocketAddr,
     pub(crate) zone_tag: String,
+    pub(crate) requires_seed: bool,
     pub(crate) caller: StoreCaller,
     /// The budget for pages that contain a large set.
     pub(crate) large_pages: Budget,

@@ -127,10 +127,19 @@ impl NodeHandle {
         registration: Registration,
     ) -> Result<Registered, InstanceError> {
         let new = registration.instance.clone();
+        let removes_checks = registration.checks.is_empty() && !registration.keeps_checks;
         let replaced = self
             .change_instance(&new.id, move |registry, _, now| registry.register(registration, now))
             .await?;
-        Ok(Registered::new(&new, replaced))
+        let had_checks = replaced.iter().flat_map(|old| &old.checks).any(|check| !check.id.is_empty());
+        let mut registered = Registered::new(&new, replaced);
+        if had_checks && removes_checks {
+            registered.warnings.push(format!(
+                "the instance '{}' no longer has health checks; add it again with its checks",
+                new.id
+            ));
+        }
+        Ok(registered)
     }
 
     /// Removes an instance of this node. Returns `false` if there is none with that ID.
@@ -166,14 +175,23 @@ impl NodeHandle {
         output: String,
     ) -> Result<(), InstanceError> {
         let node = self.clone();
-        self.change_registry(move |registry, now| {
+        let applied = self.change_registry(move |registry, now| {
             if let Some(id) = registry.owner(&check_id) {
                 node.check_unreserved(id)?;
             }
-            let exists = registry.heartbeat(&check_id, health, &output, now)?;
-            if exists { Ok(()) } else { Err(InstanceError::UnknownCheck(check_id)) }
-        })
-        .await?
+            let revision = registry.table.revisions().saved;
+            if !registry.heartbeat(&check_id, health, &output, now)? {
+                return Err(InstanceError::UnknownCheck(check_id));
+            }
+            Ok(registry.table.revisions().saved != revision)
+        });
+        let is_unsaved = applied.await??;
+        if is_unsaved && health != Health::Up {
+            // Otherwise a crash would restore the check as passing. A disk failure must not reject the heartbeat, and the
+            // commit task reports it.
+            let _ = self.save_registry().await;
+        }
+        Ok(())
     }
 
     /// Holds an instance of this node down for the given reason, or ends that if `reason` is `None`.

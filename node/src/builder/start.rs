@@ -216,6 +216,7 @@ impl NodeBuilder {
             address,
             local,
             zone_tag,
+            requires_seed: self.require_seed,
             caller,
             large_pages: Budget::new(budget_bytes),
             unsent_responses: UnsentResponses::new(budget_bytes),

@@ -108,6 +108,7 @@ impl Source<'_> {
                 break;
             }
             let alias = match found.first().map(|record| &record.data) {
+                None if zone.is_unsupported(&name) => break,
                 None => {
                     // The SOA record sets the TTL for negative caching (RFC 2308).
                     response.authorities = self.select(zone.apex(), RecordType::SOA);

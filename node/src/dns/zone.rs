@@ -83,6 +83,20 @@ impl Zone {
         labels.last().is_some_and(|last| last != "node" && last != "addr")
     }
 
+    /// Returns `true` for a name that Consul might resolve and this node cannot: one in another datacenter, a prepared
+    /// query, or one of the service mesh.
+    pub(super) fn is_unsupported(&self, name: &Name) -> bool {
+        let labels = self.relative_labels(name).unwrap_or_default();
+        let labels: Vec<&str> = labels.iter().map(String::as_str).collect();
+        match labels[..] {
+            [.., "service" | "node" | "addr"] => false,
+            [_, .., "query" | "connect"] | [_, .., "service" | "node" | "query" | "connect", _] => {
+                self.domain.follows_consul()
+            }
+            _ => false,
+        }
+    }
+
     /// Returns the labels that precede the datacenter and the domain, in lower case.
     fn relative_labels(&self, name: &Name) -> Option<Vec<String>> {
         if !self.apex().zone_of(name) {

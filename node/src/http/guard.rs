@@ -55,6 +55,7 @@ impl Guard<'_> {
         let must_wait = match sync {
             Need::Nothing => false,
             Need::Revocations => may_be_revoked,
+            Need::Seed => may_be_revoked || self.node.is_some_and(|node| node.0.requires_seed),
             Need::Ready => true,
         };
         let mut obstacle = None;

@@ -38,14 +38,14 @@ const ACKS_MAX: u32 = 16;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
-        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, Need::Seed))
+        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
+        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
         .api(routes!(delete_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Ready))
-        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
-        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
-        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, Need::Revocations))
-        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, Need::Revocations))
+        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
+        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
+        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
+        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
         .api(routes!(seen), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
 }
 

@@ -28,7 +28,7 @@ const SUGGESTED_MAX: usize = 8;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Seed))
         .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
         .api(routes!(heartbeat), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
         .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))

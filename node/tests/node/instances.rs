@@ -314,3 +314,31 @@ async fn prometheus_targets_are_unavailable_until_the_node_is_ready() {
     let node = node("starting").join(&url).start().await.expect("start");
     check_problem(&request(&node, "GET", "/api/v1/prometheus/targets", &[], "").await, 503, "not-ready", "");
 }
+
+#[tokio::test]
+async fn node_that_requires_a_seed_reports_nothing_as_absent_until_it_has_joined() {
+    let waiting = node("waiting").require_seed(true).start().await.expect("the node starts");
+    let status = async |method, path, body| request(&waiting, method, path, &[], body).await.status;
+    let statuses = tokio::join!(
+        status("GET", "/api/v1/keys/colour", ""),
+        status("GET", "/api/v1/services", ""),
+        status("PUT", "/api/v1/keys/local", r#"{"value":1}"#),
+        status("GET", "/api/v1/members", ""),
+    );
+    assert_eq!(statuses, (503, 503, 503, 200));
+
+    let seed = node("seed").start().await.expect("the node starts");
+    seed.set("colour", "blue").await.expect("set");
+    waiting.join(&seed.url()).await.expect("join");
+    timeout(LIMIT, waiting.ready()).await.expect("the node syncs").expect("running");
+    assert_eq!(status("GET", "/api/v1/keys/colour", "").await, 200);
+}
+
+#[tokio::test]
+async fn replacement_that_drops_the_checks_gets_a_warning() {
+    let nodes = cluster(1, |builder| builder).await;
+    let checks = json!([{ "ttl_ms": 60_000 }, { "ttl_ms": 90_000 }]);
+    assert_eq!(post(&nodes[0], json!({ "name": "shop", "checks": checks })).await.status, 200);
+    let response = post(&nodes[0], json!({ "name": "shop" })).await;
+    assert!(response.body.contains("no longer has health checks"), "{}", response.body);
+}

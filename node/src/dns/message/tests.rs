@@ -187,7 +187,9 @@ fn tags_datacenter_and_domain_select_the_instances() {
     for (name, kind, code, expected) in [
         ("web.service.consul.", "A", NoError, "10.0.0.1, 10.0.0.2"),
         ("web.service.eu.CONSUL.", "A", NoError, "10.0.0.1, 10.0.0.2"),
-        ("web.service.us.consul.", "A", NXDomain, ""),
+        ("web.service.us.consul.", "A", ServFail, ""),
+        ("web.query.consul.", "A", ServFail, ""),
+        ("web.service.us.rumormill.", "A", NXDomain, ""),
         ("web.service.gossip.example.", "A", NoError, "10.0.0.1"),
         ("active.web.service.consul.", "A", NoError, "10.0.0.1"),
         ("v1.2.web.service.eu.consul.", "A", NoError, "10.0.0.2"),

@@ -171,3 +171,13 @@ async fn heartbeats_are_saved_in_the_background_and_at_shutdown() {
     agent.node.shutdown().await;
     assert_ne!(read(), renewed);
 }
+
+#[tokio::test]
+async fn reported_failure_is_on_disk_before_the_response() {
+    let directory = data_directory("consul-failure");
+    let agent = Agent::start(node("a").data_dir(&directory)).await;
+    agent.register(json!({ "Name": "web", "Check": { "TTL": "1h", "Status": "passing" } })).await;
+    agent.put("agent/check/fail/service:web?note=overheated", "").await;
+    let saved = std::fs::read_to_string(directory.join("instances.json")).expect("read the file");
+    assert!(saved.contains("overheated"), "{saved}");
+}

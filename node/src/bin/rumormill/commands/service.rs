@@ -5,6 +5,7 @@ use crate::args::ServiceCommand;
 use crate::support::output::{print, table};
 use rumormill_api::{InstanceBody, InstanceList, InstanceView};
 use rumormill_core::Service;
+use rumormill_node::client::query_value;
 use std::io::{self, Write};
 
 pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
@@ -43,7 +44,13 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             let removed = before.into_iter().find(|old| old.id == id && !remains(old));
             (response, Some(removed.map_or(id, |removed| removed.name)), target)
         }
-        ServiceCommand::List { name, target } => (client(&target)?.get("services").await, name, target),
+        ServiceCommand::List { name, target } => {
+            let path = match &name {
+                Some(name) => format!("services?name={}", query_value(name)),
+                None => "services".to_owned(),
+            };
+            (client(&target)?.get(&path).await, name, target)
+        }
     };
     let mut list: InstanceList = response.map_err(explain)?;
     list.instances.retain(|instance| name.as_ref().is_none_or(|name| *name == instance.name));
