@@ -7,6 +7,7 @@ mod full_disk;
 mod names;
 mod processes;
 mod recipes;
+mod tutorial;
 #[path = "../../../node/tests/node/commands/fixture.rs"]
 #[expect(dead_code, reason = "the node's own tests use the other helpers")]
 mod fixture;
@@ -33,6 +34,7 @@ struct Requirement {
 
 const NGINX: Requirement = Requirement { description: "nginx", probe: "PATH=$PATH:/usr/sbin nginx -v" };
 const OPENSSL: Requirement = Requirement { description: "openssl", probe: "openssl version" };
+const PYTHON: Requirement = Requirement { description: "python3", probe: "python3 --version" };
 const ROOT: Requirement = Requirement { description: "root, to switch users", probe: "test $(id -u) = 0" };
 const MOUNTS: Requirement = Requirement {
     description: "permission to mount a tmpfs in a user namespace",
@@ -66,6 +68,7 @@ fn main() -> ExitCode {
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,
         NGINX: recipes::nginx_recipe_tracks_healthy_instances,
         OPENSSL: recipes::certificate_recipe_installs_only_valid_pairs,
+        PYTHON: tutorial::commands_print_the_documented_output,
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
