@@ -157,15 +157,21 @@ impl Store {
     ///
     /// Earlier keys are not scanned. `text` does not have to be a valid key.
     pub fn iter_from(&self, text: &str) -> impl Iterator<Item = Entry<'_>> {
+        self.scan_from(text).filter_map(|(key, reading)| Some(Entry { reading: reading?, key }))
+    }
+
+    /// Like [`iter_from`](Self::iter_from), but also yields the keys of deleted values, so that the caller can limit its
+    /// work in a long run of tombstones.
+    #[doc(hidden)]
+    pub fn scan_from(&self, text: &str) -> impl Iterator<Item = (Key, Option<Reading<'_>>)> {
         let mut group = "";
         let places = self.entries.iter_from(text);
         let firsts =
             places.filter(move |(place, _)| core::mem::replace(&mut group, place.group()) != place.group());
-        // This test is much cheaper than a read, which matters in a long run of tombstones.
-        let visible = firsts.filter(|(place, entry)| self.is_visible(place, entry));
-        visible.filter_map(|(place, _)| {
-            let reading = self.read(place.key(), place.kind())?;
-            Some(Entry { key: Key::stored(place.key()), reading })
+        firsts.map(|(place, entry)| {
+            // This test is much cheaper than a read.
+            let is_visible = self.is_visible(place, entry);
+            (Key::stored(place.key()), if is_visible { self.read(place.key(), place.kind()) } else { None })
         })
     }
 

@@ -62,19 +62,10 @@ pub(crate) enum Start {
 #[derive(Debug)]
 pub(crate) struct WatchStart {
     pub(crate) subscription: Arc<Subscription>,
-    pub(crate) preamble: Preamble,
-}
-
-/// The message that a watcher receives before the first event.
-#[derive(Debug, Clone)]
-pub(crate) enum Preamble {
-    /// No message, because the watcher resumes where it stopped.
-    Nothing,
-    /// The watcher's position, from which it can resume later.
-    Place(String),
-    /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
-    /// watcher has read all of it, or immediately if the state is empty.
-    Everything { place: String, is_empty: bool },
+    /// The ID of the latest change.
+    pub(crate) place: String,
+    /// Whether the subscription contains all changes after the requested event.
+    pub(crate) is_resumed: bool,
 }
 
 /// The subscribers and the event history of one node.
@@ -164,24 +155,17 @@ impl Events {
         prefixes: &Arc<[String]>,
         start: &Start,
         subscriber: Subscriber,
-        engine: &Engine<Store>,
     ) -> WatchStart {
         let subscription = self.subscriptions.add(Interest::Keys(prefixes.clone()), subscriber);
-        let place = self.id(self.changed);
-        let missed = match start {
-            Start::Now => {
-                return WatchStart { subscription, preamble: Preamble::Place(place) };
-            }
-            Start::Current => None,
-            Start::After(id) => self.since(id, prefixes),
-        };
-        let Some(missed) = missed else {
-            let is_empty = !prefixes.iter().any(|prefix| has_key_under(engine.state(), prefix));
-            return WatchStart { subscription, preamble: Preamble::Everything { place, is_empty } };
-        };
-        *subscription.changes() = missed;
-        self.subscriptions.enforce_budget();
-        WatchStart { subscription, preamble: Preamble::Nothing }
+        let mut is_resumed = false;
+        if let Start::After(id) = start
+            && let Some(missed) = self.since(id, prefixes)
+        {
+            *subscription.changes() = missed;
+            self.subscriptions.enforce_budget();
+            is_resumed = true;
+        }
+        WatchStart { subscription, place: self.id(self.changed), is_resumed }
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
@@ -270,12 +254,6 @@ impl Events {
         self.survey_at.get_or_insert(now);
         receiver
     }
-}
-
-/// Returns `true` if the store has a key that starts with `prefix`.
-fn has_key_under(store: &Store, prefix: &str) -> bool {
-    let first = store.iter_from(prefix).next();
-    first.is_some_and(|entry| entry.key.as_str().starts_with(prefix))
 }
 
 impl Events {

@@ -4,7 +4,7 @@ use super::page::Selection;
 use super::reader::{Interrupted, Reader};
 use super::scan::Scan;
 use crate::handle::Stopped;
-use crate::observability::events::{Preamble, Start};
+use crate::observability::events::{Start, WatchStart};
 use crate::observability::subscription::Subscription;
 use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{ExtendedEntry, KeyEvent};
@@ -24,6 +24,18 @@ pub(crate) struct Feed {
     reservation: Option<Reservation>,
 }
 
+/// The message that a watcher receives before the first event.
+#[derive(Debug, Clone)]
+pub(crate) enum Preamble {
+    /// No message, because the watcher resumes where it stopped.
+    Nothing,
+    /// The watcher's position, from which it can resume later.
+    Place(String),
+    /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
+    /// watcher has read all of it, or immediately if the state is empty.
+    Everything { place: String, is_empty: bool },
+}
+
 #[derive(Debug)]
 struct Snapshot {
     scan: Scan,
@@ -37,20 +49,20 @@ impl Feed {
         selection: Selection,
         start: Start,
     ) -> Result<Self, Interrupted> {
-        let started = reader.subscribe(&selection, start).await?;
-        let snapshot = match &started.preamble {
-            Preamble::Everything { place, .. } => {
-                Some(Snapshot { scan: Scan::new(&reader, selection), resume_id: place.clone() })
+        let WatchStart { subscription, place, is_resumed } =
+            reader.subscribe(&selection, start.clone()).await?;
+        let mut snapshot = None;
+        let preamble = match start {
+            Start::Now => Preamble::Place(place),
+            Start::After(_) if is_resumed => Preamble::Nothing,
+            Start::After(_) | Start::Current => {
+                let scan = Scan::new(&reader, selection);
+                let is_empty = !scan.has_entry_after("").await?;
+                snapshot = Some(Snapshot { scan, resume_id: place.clone() });
+                Preamble::Everything { place, is_empty }
             }
-            Preamble::Nothing | Preamble::Place(_) => None,
         };
-        Ok(Self {
-            reader,
-            preamble: started.preamble,
-            snapshot,
-            subscription: started.subscription,
-            reservation: None,
-        })
+        Ok(Self { reader, preamble, snapshot, subscription, reservation: None })
     }
 
     /// Returns the message to send before the first event.

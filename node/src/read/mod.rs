@@ -12,7 +12,7 @@ mod redact;
 mod response;
 pub(crate) mod json;
 
-pub(crate) use feed::Feed;
+pub(crate) use feed::{Feed, Preamble};
 #[cfg(feature = "consul")]
 pub(crate) use page::PageItem;
 pub(crate) use page::Selection;

@@ -10,6 +10,9 @@ use std::sync::Arc;
 /// Size of keys and values at which a page ends. The key that reaches this size is still included.
 pub(super) const PAGE_BYTES: usize = 64 * 1_024;
 
+/// Number of deleted keys after which a call returns to the driver.
+pub(super) const SKIPPED_MAX: usize = 2_000;
+
 /// A set of keys within a reader's scope, as sorted and disjoint prefixes. Only `Reader::select` creates one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Selection {
@@ -55,15 +58,24 @@ pub(crate) struct Page<T> {
     pub(crate) items: Vec<T>,
     /// The size of the keys and values.
     pub(super) bytes: usize,
-    /// The last key of the page, if more selected keys follow it.
-    pub(super) cursor: Option<Key>,
+    pub(super) last_key: Option<Key>,
+    pub(super) rest: Rest,
     /// The memory of a large page. The caller keeps it until it has sent the page.
     pub(super) reservation: Option<Reservation>,
 }
 
+/// The selected entries that follow a page.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Rest {
+    Empty,
+    NotEmpty,
+    /// Only deleted keys follow up to this key, and later keys have not been examined.
+    UnknownAfter(Key),
+}
+
 impl<T> Page<T> {
     pub(super) fn new() -> Self {
-        Self { items: Vec::new(), bytes: 0, cursor: None, reservation: None }
+        Self { items: Vec::new(), bytes: 0, last_key: None, rest: Rest::Empty, reservation: None }
     }
 
     pub(super) fn push(&mut self, bytes: usize, item: T) {
@@ -85,24 +97,36 @@ pub(super) fn read<T: PageItem>(
     limit: usize,
 ) -> Page<T> {
     let mut page = Page::new();
-    let mut last_key = None;
+    let mut skipped = 0;
+    let mut previous: Option<Key> = None;
     for prefix in selection.prefixes.iter() {
         // Keys with a common prefix are contiguous, so the cost depends only on the size of the page.
-        for entry in engine.state().iter_from(after.max(prefix)) {
-            if !entry.key.as_str().starts_with(prefix) {
+        for (key, reading) in engine.state().scan_from(after.max(prefix)) {
+            if !key.as_str().starts_with(prefix) {
                 break;
             }
-            if entry.key.as_str() == after {
+            if key.as_str() == after {
                 continue;
             }
-            let is_full = page.is_full() || page.items.len() >= limit;
-            if is_full && last_key.as_ref() != Some(&entry.key) {
-                page.cursor = last_key;
+            if let Some(previous) = previous.replace(key.clone())
+                && skipped >= SKIPPED_MAX
+                && previous != key
+            {
+                page.rest = Rest::UnknownAfter(previous);
                 return page;
             }
-            let item = T::read(engine, &entry.key, entry.reading);
+            let Some(reading) = reading else {
+                skipped += 1;
+                continue;
+            };
+            let is_full = page.is_full() || page.items.len() >= limit;
+            if is_full && page.last_key.as_ref() != Some(&key) {
+                page.rest = Rest::NotEmpty;
+                return page;
+            }
+            let item = T::read(engine, &key, reading);
             page.push(item.bytes(), item);
-            last_key = Some(entry.key);
+            page.last_key = Some(key);
         }
     }
     page

@@ -92,7 +92,7 @@ impl Reader {
     ) -> Result<WatchStart, Interrupted> {
         let prefixes = selection.prefixes.clone();
         let subscriber = self.subscriber;
-        self.call(move |driver| driver.listener.watch(&prefixes, &start, subscriber, &driver.engine)).await
+        self.call(move |driver| driver.listener.watch(&prefixes, &start, subscriber)).await
     }
 
     /// Removes the oldest page of changes from a subscription, and returns it with the current values.

@@ -1,10 +1,10 @@
 //! Lists entries page by page.
 
-use super::page::{self, PageItem, Selection};
+use super::page::{self, Page, PageItem, Rest, Selection};
 use super::reader::{Interrupted, Reader};
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::budget::Reservation;
-use crate::runtime::convert::plain;
+use crate::runtime::convert::{Entry, plain};
 use rumormill_api::EntryView;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot.
@@ -55,16 +55,37 @@ impl Scan {
     pub(crate) async fn next_page<T: PageItem>(&mut self) -> Result<Vec<T>, Interrupted> {
         self.reservation = None;
         let Some(after) = self.cursor.clone() else { return Ok(Vec::new()) };
-        let selection = self.selection.clone();
-        let limit = self.remaining;
-        let page = self
-            .reader
-            .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
-            .await?;
-        self.cursor = page.cursor.map(|key| key.as_str().to_owned());
-        self.remaining = limit.saturating_sub(page.items.len());
+        let page = self.read_after(after, self.remaining).await?;
+        let has_more = match &page.rest {
+            Rest::Empty => false,
+            Rest::NotEmpty => true,
+            Rest::UnknownAfter(key) => self.has_entry_after(key.as_str()).await?,
+        };
+        self.cursor = if has_more { page.last_key.map(|key| key.as_str().to_owned()) } else { None };
+        self.remaining = self.remaining.saturating_sub(page.items.len());
         self.reservation = page.reservation;
         Ok(page.items)
+    }
+
+    /// Returns `true` if a selected entry follows `key`.
+    pub(super) async fn has_entry_after(&self, key: &str) -> Result<bool, Interrupted> {
+        let page = self.read_after::<Entry>(key.to_owned(), 0).await?;
+        Ok(page.rest == Rest::NotEmpty)
+    }
+
+    /// Skips the deleted keys that follow `after`, in as many calls as that takes, and reads a page.
+    async fn read_after<T: PageItem>(&self, mut after: String, limit: usize) -> Result<Page<T>, Interrupted> {
+        loop {
+            let selection = self.selection.clone();
+            let page = self
+                .reader
+                .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
+                .await?;
+            match &page.rest {
+                Rest::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),
+                _ => return Ok(page),
+            }
+        }
     }
 }
 

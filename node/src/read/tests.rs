@@ -1,6 +1,6 @@
 //! Tests of the reader's scope, credential and page size.
 
-use super::page::PAGE_BYTES;
+use super::page::{PAGE_BYTES, Rest, SKIPPED_MAX};
 use super::*;
 use crate::observability::events::Start;
 use crate::runtime::convert::Entry;
@@ -69,4 +69,32 @@ async fn reads_fail_immediately_after_a_revocation() {
     reader.node().set("a/later", 1).await.expect("set");
     assert_eq!(feed.next_page().await.err(), revoked);
     assert_eq!(reader.trace().await.err(), revoked);
+}
+
+#[tokio::test]
+async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
+    let reader = start().await;
+    let node = reader.node();
+    for prefix in ["a/1/", "a/3/", "c/"] {
+        for number in 0..SKIPPED_MAX + 10 {
+            let key = format!("{prefix}{number}");
+            // The store keeps only about as many tombstones as values.
+            node.set(&format!("b/{key}"), 1).await.expect("set");
+            node.set(&key, 1).await.expect("set");
+            node.delete(&key).await.expect("delete");
+        }
+    }
+    node.set("a/2", 1).await.expect("set");
+    node.set("a/4", 1).await.expect("set");
+    let selection = reader.select("");
+    let first = node.call(move |driver| page::read::<Entry>(&driver.engine, &selection, "", 10));
+    assert!(matches!(first.await.expect("a page").rest, Rest::UnknownAfter(_)));
+
+    let mut scan = Scan::new(&reader, reader.select(""));
+    for (key, cursor) in [("a/2", Some("a/2")), ("a/4", None)] {
+        assert_eq!(scan.next_page::<Entry>().await.expect("a page")[0].key, key);
+        assert_eq!(scan.cursor(), cursor);
+    }
+    let feed = Feed::start(reader.clone(), reader.select("c/"), Start::Current).await.expect("a watch");
+    assert!(matches!(feed.preamble(), Preamble::Everything { is_empty: true, .. }));
 }
