@@ -115,12 +115,20 @@ async fn history_cost(program: &Path) -> Result<()> {
 
 /// Prints the reads per second of two binaries.
 async fn read_rates(program: &Path, other: &Path) -> Result<()> {
-    let clusters = [Cluster::single(program, &[]).await?, Cluster::single(other, &[]).await?];
-    for cluster in &clusters {
-        Load::run(cluster.port(0), CONNECTIONS, Limit::Requests(KEYS), |number| cluster.write(number))
-            .await?;
+    const ROUNDS: u32 = 3;
+    let mut rate = 0.0;
+    let mut other_rate = 0.0;
+    for round in 1..=ROUNDS {
+        let clusters = [Cluster::single(program, &[]).await?, Cluster::single(other, &[]).await?];
+        for cluster in &clusters {
+            Load::run(cluster.port(0), CONNECTIONS, Limit::Requests(KEYS), |number| cluster.write(number))
+                .await?;
+        }
+        let rates = alternate(clusters, Cluster::read).await?;
+        eprintln!("round {round} of {ROUNDS}: {rates:.0?} reads per second");
+        rate += rates[0] / f64::from(ROUNDS);
+        other_rate += rates[1] / f64::from(ROUNDS);
     }
-    let [rate, other_rate] = alternate(clusters, Cluster::read).await?;
     let change = (rate / other_rate - 1.0) * 100.0;
     println!("Reads per second: {rate:.0}, against {other_rate:.0} with the other binary ({change:+.1} %).");
     Ok(())

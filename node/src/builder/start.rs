@@ -27,7 +27,6 @@ use crate::runtime::driver::Driver;
 use crate::services::saved::SavedInstances;
 use crate::services::{self, limits};
 use crate::trust::{Certificate, CertificateError, Proofs, recall_revoked};
-use axum::Extension;
 use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::store::Limits;
@@ -251,8 +250,8 @@ impl NodeBuilder {
             metrics: Registry::new(),
             _serving: serving.clone(),
         };
-        let router = http::router(handle.clone(), acceptor, access, authenticator, page)
-            .layer(Extension(frontend.metrics.clone()));
+        let router =
+            http::router(handle.clone(), acceptor, access, authenticator, page, frontend.metrics.clone());
         let stopped = stopping(handle.clone());
         tokio::spawn(async move {
             http::serve(listener, router, lock, stopped).await;

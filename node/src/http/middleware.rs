@@ -9,7 +9,7 @@ use super::normalize::is_preflight;
 use super::origin::{Access, ClientKind, Refusal};
 use super::page;
 use super::policy::{Clients, Policy, ScopeRule};
-use super::problem::{Failure, busy, full, problem};
+use super::problem::{BODY_BYTES_MAX, Failure, busy, full, problem};
 use super::requests::{Remote, Requests};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;
@@ -18,7 +18,7 @@ use crate::read::admit_response;
 use crate::runtime::gate::Need;
 use crate::trust::{Invalidated, KEY, ended, while_valid};
 use axum::body::{Body, HttpBody};
-use axum::extract::{FromRequestParts, RawPathParams, Request, State};
+use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
@@ -61,7 +61,10 @@ pub(super) async fn handle(State(state): State<Arc<Middleware>>, request: Reques
     let (mut head, body) = request.into_parts();
     let policy = state.routes.policy(&head);
     let decision = state.decide(&mut head, policy).await;
-    let request = Request::from_parts(head, body);
+    // A separate layer for each of these would add allocations to every request.
+    head.extensions.insert(state.authenticator.clone());
+    let mut request = Request::from_parts(head, body);
+    DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);
     let mut response = match decision {
         Ok(decision) => state.respond_to_caller(decision, request, next).await,
         Err(refusal) => state.respond_to_refused(refusal, policy, request, next).await,

@@ -65,18 +65,20 @@ pub(crate) use services::requester;
 use crate::handle::NodeHandle;
 use crate::runtime::driver::Acceptor;
 use crate::runtime::gate::Need;
-use axum::extract::{DefaultBodyLimit, Request};
+use axum::extract::Request;
+use axum::handler::Handler;
 use axum::http::{Method, StatusCode, Uri};
-use axum::middleware::{from_fn_with_state, map_request_with_state};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
 use middleware::Middleware;
 use policy::{Policy, ScopeRule};
-use problem::{BODY_BYTES_MAX, problem};
+use problem::problem;
 use requests::Requests;
 use routes::RouteTable;
 use rumormill_api::{Protection, Role};
 use rumormill_core::NodeId;
+use server::App;
 use std::sync::Arc;
 
 /// Returns the router with all routes of a node.
@@ -86,35 +88,28 @@ pub(crate) fn router(
     access: Access,
     authenticator: Authenticator,
     page: Page,
-) -> Router {
+    adapter_metrics: ::prometheus::Registry,
+) -> App {
+    let requests = Requests::new();
+    let metrics = metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
     let (handlers, table) = openapi::described(api::routes)
-        .get("/metrics", metrics::metrics, Policy::new(Role::Metrics, ScopeRule::Refused, Need::Nothing))
+        .get("/metrics", metrics, Policy::new(Role::Metrics, ScopeRule::Refused, Need::Nothing))
         .get("/healthz", api::healthz, Policy::PROBE)
         .get("/readyz", readiness::readyz, Policy::PROBE)
         .merge(observe::routes())
         .merge(gossip::routes(acceptor))
         .into_parts();
     let table = Arc::new(table);
-    let requests = Requests::new();
-    let state = Middleware {
-        routes: table.clone(),
-        access,
-        authenticator: authenticator.clone(),
-        node: Some(node.clone()),
-        requests: requests.clone(),
-    };
-    let normalize = map_request_with_state(table.clone(), normalize::normalize);
+    let state =
+        Middleware { routes: table.clone(), access, authenticator, node: Some(node.clone()), requests };
+    let routes = Some(table.clone());
     let name = node.id().clone();
-    let guarded = handlers
+    let router = handlers
         .with_state(node)
         .fallback(async move |request| fallback(page, name, &table, request).await)
         .method_not_allowed_fallback(method_not_allowed)
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(Extension(authenticator))
-        .layer(Extension(requests))
         .layer(from_fn_with_state(Arc::new(state), middleware::handle));
-    // A router's own layers run after routing, so the rewriting needs an outer router.
-    Router::new().fallback_service(guarded).layer(normalize)
+    App { router, routes }
 }
 
 /// Returns a router with only the gossip socket, for nodes without an API.
@@ -128,14 +123,11 @@ pub(crate) fn bare_router(acceptor: Acceptor) -> Router {
     let state = Middleware {
         routes: Arc::new(table),
         access: Access::default(),
-        authenticator: authenticator.clone(),
+        authenticator,
         node: None,
         requests: Requests::new(),
     };
-    handlers
-        .fallback(nothing)
-        .layer(Extension(authenticator))
-        .layer(from_fn_with_state(Arc::new(state), middleware::handle))
+    handlers.fallback(nothing).layer(from_fn_with_state(Arc::new(state), middleware::handle))
 }
 
 async fn fallback(page: Page, node: NodeId, routes: &RouteTable, request: Request) -> Response {

@@ -1,12 +1,11 @@
 //! Rewrites common variants of a request to their canonical form, before routing and access control.
 
 use super::routes::RouteTable;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderMap, Method, Uri, header};
-use std::sync::Arc;
 
 /// Removes a trailing slash from the path, and turns a load balancer's `OPTIONS` check into a probe.
-pub(super) async fn normalize(State(routes): State<Arc<RouteTable>>, mut request: Request) -> Request {
+pub(super) fn normalize<B>(routes: &RouteTable, request: &mut Request<B>) {
     let original = request.uri().path();
     // A key may end in a slash.
     let mut path =
@@ -26,7 +25,6 @@ pub(super) async fn normalize(State(routes): State<Arc<RouteTable>>, mut request
     if is_check {
         *request.method_mut() = Method::GET;
     }
-    request
 }
 
 /// Returns `true` for a CORS preflight request.

@@ -7,7 +7,9 @@
 use super::admission::{Admission, Limits, Pools};
 use super::authentication::{self, KeySource};
 use super::backpressure::{Backlog, Paced, Tracked};
+use super::normalize::normalize;
 use super::requests::Remote;
+use super::routes::RouteTable;
 use crate::observability::log::warn_once;
 use crate::os::rlimit;
 use axum::Router;
@@ -57,17 +59,31 @@ const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay after `accept` fails, for example because no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// The handlers of a listener.
+#[derive(Clone)]
+pub(crate) struct App {
+    pub(super) router: Router,
+    /// If set, requests are normalised for these routes. A layer cannot do that, because layers run after routing.
+    pub(super) routes: Option<Arc<RouteTable>>,
+}
+
+impl From<Router> for App {
+    fn from(router: Router) -> Self {
+        Self { router, routes: None }
+    }
+}
+
 /// Serves connections until `stop` resolves, then drains the requests in progress. TLS is available only if
 /// `lock` is given.
 pub(crate) async fn serve(
     listener: TcpListener,
-    router: Router,
+    app: impl Into<App>,
     lock: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
     let connections = connection_limit(CONNECTIONS_MAX);
     let limits = Limits { connections, token_connections: connections * 3 / 4 };
-    serve_up_to(limits, listener, router, lock, stop).await;
+    serve_up_to(limits, listener, app, lock, stop).await;
 }
 
 /// Caps a listener's limit on admitted connections at a quarter of the open file limit.
@@ -83,10 +99,11 @@ fn files_max() -> usize {
 pub(super) async fn serve_up_to(
     limits: Limits,
     listener: TcpListener,
-    router: Router,
+    app: impl Into<App>,
     lock: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
+    let app = app.into();
     let unauthenticated_max = STRANGERS_MAX.min(files_max() / 8).max(1);
     let pools = Pools::new(limits, unauthenticated_max);
     let (draining, drain) = watch::channel(false);
@@ -99,11 +116,13 @@ pub(super) async fn serve_up_to(
         };
         match accepted {
             Ok((stream, remote)) => {
-                let (admission, router, mut drain) = (pools.enter(), router.clone(), drain.clone());
+                let admission = pools.enter();
+                let app = app.clone();
+                let mut drain = drain.clone();
                 let lock = lock.clone();
                 connections.spawn(async move {
                     tokio::select! {
-                        () = connection(stream, Remote(remote), router, lock, &admission, &mut drain) => {}
+                        () = connection(stream, Remote(remote), app, lock, &admission, &mut drain) => {}
                         () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
@@ -126,7 +145,7 @@ pub(super) async fn serve_up_to(
 async fn connection(
     stream: TcpStream,
     remote: Remote,
-    router: Router,
+    app: App,
     lock: Option<KeySource>,
     admission: &Admission,
     drain: &mut watch::Receiver<bool>,
@@ -158,7 +177,10 @@ async fn connection(
         request.extensions_mut().insert(admission.clone());
         request.extensions_mut().extend(extensions.clone());
         let running = handlers.subscribe();
-        let response = router.clone().call(request);
+        if let Some(routes) = &app.routes {
+            normalize(routes, &mut request);
+        }
+        let response = app.router.clone().call(request);
         let backlog = backlog.clone();
         async move {
             let _running = running;
