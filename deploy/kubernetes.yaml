@@ -98,7 +98,7 @@ spec:
           volumeMounts:
             - { name: key, mountPath: /etc/rumormill, readOnly: true }
           resources:
-            # The node derives store_memory_max from the memory limit: 48 MiB, or about 190,000 small keys. Every pod
+            # The node derives store_memory_max from the memory limit: 48 MiB. Every pod
             # stores all data, so all pods fill up together. The request equals the limit to protect them from eviction.
             requests: { cpu: 20m, memory: 128Mi }
             limits: { memory: 128Mi }

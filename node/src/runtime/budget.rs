@@ -1,6 +1,6 @@
 //! Limits on the memory that all clients of a node hold together.
 //!
-//! A connection may hold about one page without asking. Anything larger is counted here.
+//! A connection may hold about one page without a reservation. Anything larger is counted here.
 
 use crate::trust::TokenId;
 use bytes::Bytes;
