@@ -313,6 +313,10 @@ impl NodeHandle {
         change: Checked,
         condition: Condition,
     ) -> Result<(bool, Option<Entry>), ChangeError> {
+        if self.0.requires_seed {
+            // After a restart, an earlier write would count as data of the node's own, and end the wait for a seed.
+            self.pass_gate().await?;
+        }
         let key = Key::new(key)?;
         if write_needs_gate(&change, &condition) {
             self.pass_gate().await?;

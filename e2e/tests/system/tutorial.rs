@@ -117,7 +117,7 @@ fn output_matches(output: &str, expected: &str) -> bool {
         .all(|(line, pattern)| line_matches(&squeeze(line), &squeeze(pattern)))
 }
 
-/// Returns `true` if `line` equals `pattern`, in which `…` stands for any text.
+/// Returns `true` if `line` equals `pattern`, in which `…` matches any text.
 fn line_matches(line: &str, pattern: &str) -> bool {
     let Some((literal, remaining_pattern)) = pattern.split_once('…') else {
         return line == pattern;

@@ -184,7 +184,7 @@ impl NodeBuilder {
     }
 
     /// Sets whether a node without data stays unready until it has reached a [seed](Self::join). A node that has no seed
-    /// other than itself waits for any peer.
+    /// other than itself waits for any peer. Writes fail until the node is ready.
     ///
     /// By default, a node that finds no peer within 10 s assumes that it is the first of its cluster.
     #[must_use]

@@ -34,7 +34,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .api(routes!(status), Policy::new(Role::Read, ScopeRule::Filtered, Need::Nothing))
         .api(routes!(members), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, Need::Seed))
         .api(routes!(leave_member), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
         .merge(super::services::routes())
         .merge(super::prometheus::routes())
@@ -53,7 +53,7 @@ pub(super) fn routes() -> Routes {
         .api(routes!(minutes), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
         .api(routes!(incidents), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
         .api(routes!(make_code), key_holders)
-        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, Need::Seed))
 }
 
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {

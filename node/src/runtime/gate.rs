@@ -22,7 +22,7 @@ pub(crate) enum Need {
     /// stored as keys and may not have arrived yet. The handler can still wait for some arguments, such as the
     /// condition of a write.
     Revocations,
-    /// Like `Revocations`, for an operation on keys or a list of services. On a node that requires a seed, every client
+    /// Like `Revocations`, for an operation on the cluster's data. On a node that requires a seed, every client
     /// waits: a read would report data as absent, and a write would count as the node's own data after a restart.
     Seed,
     /// The operation waits for the gate, because a partial store or member list would give a wrong result.
