@@ -93,7 +93,7 @@ impl Handler {
             }
             Route::Agent(view) => {
                 let read = agent::read(&self.context, view, selection, params, head.headers.clone());
-                let response = while_valid(credential, read).await??;
+                let response = while_valid(credential, Box::pin(read)).await??;
                 admit_response(response, credential, node).await?
             }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),

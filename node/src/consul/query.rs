@@ -34,15 +34,16 @@ impl Query {
     }
 
     pub(super) async fn evaluate(&self, context: &Arc<Context>, reader: &Reader) -> Result<Answer, Error> {
+        // The futures are large. Without the boxes, every blocked request would keep their memory.
         match self.clone() {
-            Self::Keys(read) => Ok(read.evaluate(reader).await?),
+            Self::Keys(read) => Ok(Box::pin(read.evaluate(reader)).await?),
             Self::Cluster(view, filter, selection) => {
                 let answer = context.build_from(context.catalog(), move |context, catalog| {
                     let cluster = Cluster::new(context, catalog, &filter);
                     let body = body(&view, &selection, &cluster, context);
                     Ok(Answer::at(&path(&view), &body))
                 });
-                answer.await
+                Box::pin(answer).await
             }
         }
     }
