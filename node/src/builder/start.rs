@@ -179,7 +179,8 @@ impl NodeBuilder {
         }
 
         let (mut driver, caller, acceptor) = Driver::new(engine, clock, events, self.faults);
-        (driver.proofs, driver.protection) = (proofs.clone(), protection);
+        driver.proofs = proofs.clone();
+        driver.protection = protection;
         driver.capacity = capacity;
         driver.history = history;
         driver.registry = registry.unwrap_or_default();
@@ -198,7 +199,8 @@ impl NodeBuilder {
         }
         let disk = disk.zip(saved).map(|(disk, saved)| CommitTask::new(id.clone(), disk, saved, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
-        let (ending, watch) = (driver.ending.subscribe(), driver.listener.disk.clone());
+        let ending = driver.ending.subscribe();
+        let watch = driver.listener.disk.clone();
         let queries = driver.acks.queries();
         tokio::spawn(driver.run());
         let history_rewrites = saver.as_ref().map(Saver::subscribe);
@@ -269,7 +271,8 @@ async fn open_disk(
     writer: Writer,
     is_named: bool,
 ) -> Result<(Store, Vec<Address>, Option<Disk<Folder>>), StartError> {
-    let (path, cluster) = (folder.clone(), cluster.to_owned());
+    let path = folder.clone();
+    let cluster = cluster.to_owned();
     let open = move || {
         let open_as = |writer| Disk::open(Folder::take(&path)?, &cluster, writer, Limits::default());
         match open_as(writer.clone()) {

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 /// Returns the instances of a service that should receive requests. The name is case-insensitive.
 ///
 /// Only instances with a valid [`host`] that are on an active node and not in maintenance are considered.
-/// Of these, the ones with the best health are returned, so a faulty check that fails everywhere does not
+/// The function returns those with the best health, so a faulty check that fails everywhere does not
 /// remove the whole service. Port 0 is treated as no port.
 pub fn select(name: &str, catalog: &Catalog) -> Vec<InstanceView> {
     let named = catalog.instances.iter().filter(|instance| instance.name.eq_ignore_ascii_case(name));

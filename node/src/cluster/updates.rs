@@ -76,7 +76,8 @@ impl NodeHandle {
         changes.mark_changed();
         let node = self.clone();
         let readings = stream::unfold((changes, Instant::now()), move |(mut changes, earliest)| {
-            let (node, read) = (node.clone(), read.clone());
+            let node = node.clone();
+            let read = read.clone();
             async move {
                 sleep_until(earliest).await;
                 changes.changed().await.ok()?;

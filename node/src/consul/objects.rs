@@ -177,11 +177,7 @@ impl<'a> Node<'a> {
 impl Instance<'_> {
     /// Returns the instance's labels. If it was never given any, they are derived from its tag map.
     pub(super) fn tags(&self) -> Vec<String> {
-        let pair = |(name, value): (&String, &String)| match value.is_empty() {
-            true => name.clone(),
-            false => format!("{name}={value}"),
-        };
-        self.view.labels.clone().unwrap_or_else(|| self.view.tags.iter().map(pair).collect())
+        cluster::labels(self.view).into_owned()
     }
 
     pub(super) fn service(&self) -> Value {

@@ -3,6 +3,7 @@
 use super::upgrade::Socket;
 use bytes::Bytes;
 use futures_util::SinkExt;
+use tokio::task::yield_now;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -11,16 +12,29 @@ pub(super) const FRAGMENT_BYTES_MAX: usize = 64 * 1_024;
 
 /// Sends a message and flushes the socket.
 pub(super) async fn send_in_fragments(socket: &mut Socket, message: Message) -> Result<(), Error> {
-    let Message::Text(text) = message else { return socket.send(message).await };
-    let mut rest = Bytes::from(text);
-    let mut kind = Data::Text;
-    loop {
-        let fragment = rest.split_to(rest.len().min(FRAGMENT_BYTES_MAX));
-        let is_last = rest.is_empty();
-        socket.send(Message::Frame(Frame::message(fragment, OpCode::Data(kind), is_last))).await?;
-        if is_last {
-            return Ok(());
+    match message {
+        Message::Text(text) if text.len() > FRAGMENT_BYTES_MAX => {
+            let bytes = Bytes::from(text);
+            let fragments: Vec<Bytes> =
+                bytes.chunks(FRAGMENT_BYTES_MAX).map(|chunk| bytes.slice_ref(chunk)).collect();
+            send_chunks(socket, fragments.into_iter()).await
         }
-        kind = Data::Continue;
+        _ => socket.send(message).await,
     }
+}
+
+/// Sends the concatenated chunks as one text message, and lets other tasks run between them.
+pub(super) async fn send_chunks<T: Into<Bytes>>(
+    socket: &mut Socket,
+    chunks: impl Iterator<Item = T>,
+) -> Result<(), Error> {
+    let mut chunks = chunks.peekable();
+    let mut kind = Data::Text;
+    while let Some(chunk) = chunks.next() {
+        let is_last = chunks.peek().is_none();
+        socket.send(Message::Frame(Frame::message(chunk, OpCode::Data(kind), is_last))).await?;
+        kind = Data::Continue;
+        yield_now().await;
+    }
+    Ok(())
 }

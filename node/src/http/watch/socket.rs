@@ -6,7 +6,7 @@
 use crate::client::KEEP_ALIVE_INTERVAL;
 use crate::handle::NodeHandle;
 use crate::http::admission::Admission;
-use crate::http::fragments::{FRAGMENT_BYTES_MAX, send_in_fragments};
+use crate::http::fragments::{FRAGMENT_BYTES_MAX, send_chunks, send_in_fragments};
 use crate::http::problem::{Failure, full};
 use crate::http::upgrade::{Socket, close, upgrade};
 use crate::read::Interrupted;
@@ -17,11 +17,8 @@ use futures_util::{SinkExt, StreamExt};
 use rumormill_core::CloseCode;
 use std::convert::Infallible;
 use std::pin::pin;
-use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
-use tokio_tungstenite::tungstenite::protocol::frame::Frame;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tracing::debug;
 
@@ -121,15 +118,7 @@ impl WatchSocket {
 
     /// Sends the concatenated chunks as one text message, without keeping all of them in memory.
     pub(super) async fn send_chunks(&mut self, chunks: impl Iterator<Item = Vec<u8>>) -> Result<(), Closed> {
-        let mut chunks = chunks.peekable();
-        let mut kind = Data::Text;
-        while let Some(chunk) = chunks.next() {
-            let is_final = chunks.peek().is_none();
-            self.send(vec![Message::Frame(Frame::message(chunk, OpCode::Data(kind), is_final))]).await?;
-            kind = Data::Continue;
-            yield_now().await;
-        }
-        Ok(())
+        send_chunks(&mut self.socket, chunks).await.map_err(|_| Closed::Disconnected)
     }
 
     /// Handles pings and incoming frames until `next` resolves.

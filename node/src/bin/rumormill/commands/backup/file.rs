@@ -34,9 +34,11 @@ impl Line {
 
 /// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
 pub(super) fn parsed(text: &str) -> Result<Vec<Line>, String> {
-    let (mut lines, mut errors) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut errors = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
-    let (mut number, mut counted) = (1, 0);
+    let mut number = 1;
+    let mut counted = 0;
     loop {
         let begun = text.len() - text[values.byte_offset()..].trim_start().len();
         number += text[counted..begun].matches('\n').count();
