@@ -82,7 +82,8 @@ impl Size {
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    lists: HashMap<KeyHash, List, BuildHasherDefault<LowBits>>,
+    /// The lists are boxed, because half of the slots can be empty and the table is copied when it grows.
+    lists: HashMap<KeyHash, Box<List>, BuildHasherDefault<LowBits>>,
     /// The keys of `lists` in order.
     keys: BTreeSet<Name>,
     pub(super) size: Size,
@@ -113,12 +114,12 @@ impl Table {
     }
 
     pub(super) fn get_by_hash(&self, hash: KeyHash) -> Option<&List> {
-        self.lists.get(&hash)
+        self.lists.get(&hash).map(Box::as_ref)
     }
 
     /// Returns all lists in an arbitrary order.
     pub(super) fn lists(&self) -> impl Iterator<Item = &List> {
-        self.lists.values()
+        self.lists.values().map(Box::as_ref)
     }
 
     /// Returns the keys that have a list, in order from `start`.
@@ -151,7 +152,7 @@ impl Table {
             Entry::Vacant(entry) => {
                 let Ok(key) = Key::new(key) else { return };
                 self.keys.insert(Name(key.clone()));
-                entry.insert(List::new(key, self.snapshots))
+                entry.insert(Box::new(List::new(key, self.snapshots)))
             }
         };
         if list.key.as_str() != key {
