@@ -26,7 +26,7 @@ pub struct Folder {
     /// Device and inode number of the state file when it was last opened. Used to detect that the file was
     /// replaced.
     opened: Cell<Option<(u64, u64)>>,
-    _lock: File,
+    lock: File,
 }
 
 impl Folder {
@@ -35,7 +35,15 @@ impl Folder {
         create_directory(path)?;
         let lock = open(&path.join(LOCK))?;
         is_ours(lock.try_lock())?;
-        Ok(Self { path: path.to_owned(), opened: Cell::new(None), _lock: lock })
+        Ok(Self { path: path.to_owned(), opened: Cell::new(None), lock })
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        // Closing the file is not enough. A child process that another thread is starting has a copy of the
+        // descriptor until it executes its program, and that copy would keep the lock.
+        let _ = self.lock.unlock();
     }
 }
 
@@ -150,6 +158,16 @@ fn open(path: &Path) -> io::Result<File> {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn inherited_descriptor_does_not_keep_the_directory_locked() {
+        let path = std::env::temp_dir().join(format!("rumormill-inherited-lock-{}", std::process::id()));
+        let folder = Folder::take(&path).expect("a new directory");
+        let _inherited = folder.lock.try_clone().expect("a free descriptor");
+        drop(folder);
+        Folder::take(&path).expect("the lock is released");
+        fs::remove_dir_all(&path).expect("the directory exists");
+    }
 
     /// A file system that does not support locks must be usable, and any other lock failure must produce an
     /// error with advice. In prometheus/prometheus issue 13390, a server failed to start with only "no locks
