@@ -8,10 +8,12 @@
 //! one-way link, may also drop later rumors. The node and its peers therefore announce every write to a few
 //! other members for a limited time, as GossipSub does permanently.
 
+use crate::hash;
 use crate::state::WriteId;
 use crate::time::{Duration, Instant};
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use hashbrown::HashTable;
 
 /// How long announcements are batched before they are sent.
 ///
@@ -32,7 +34,7 @@ const ANNOUNCE_ALL_FOR: Duration = Duration::from_secs(10);
 /// The IDs of recently received writes, and the announcements pending for them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RecentWrites {
-    writes: BTreeSet<WriteId>,
+    writes: HashTable<WriteId>,
     /// The contents of `writes`, oldest first.
     order: VecDeque<WriteId>,
     /// Writes to announce at `announce_at`: those delivered only by repair and, while rumors are being lost, all
@@ -47,24 +49,31 @@ pub(crate) struct RecentWrites {
 
 impl RecentWrites {
     pub(crate) fn contains(&self, writes: &[WriteId]) -> bool {
-        writes.iter().all(|write| self.writes.contains(write))
+        writes.iter().all(|write| self.has(*write))
     }
 
     /// Returns the elements of `writes` that were not received recently.
     pub(crate) fn missing(&self, writes: &[WriteId]) -> Vec<WriteId> {
-        writes.iter().filter(|write| !self.writes.contains(write)).copied().collect()
+        writes.iter().filter(|write| !self.has(**write)).copied().collect()
+    }
+
+    fn has(&self, write: WriteId) -> bool {
+        self.writes.find(hash_of(&write), |other| *other == write).is_some()
     }
 
     fn add(&mut self, writes: &[WriteId]) {
         for write in writes {
-            if self.writes.insert(*write) {
+            if !self.has(*write) {
+                self.writes.insert_unique(hash_of(write), *write, hash_of);
                 self.order.push_back(*write);
             }
         }
         while self.order.len() > RECENT_MAX
             && let Some(oldest) = self.order.pop_front()
         {
-            self.writes.remove(&oldest);
+            if let Ok(entry) = self.writes.find_entry(hash_of(&oldest), |other| *other == oldest) {
+                entry.remove();
+            }
         }
     }
 
@@ -135,6 +144,10 @@ impl RecentWrites {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.announce_at
     }
+}
+
+fn hash_of(write: &WriteId) -> u64 {
+    hash::chain(0, write.0)
 }
 
 #[cfg(test)]

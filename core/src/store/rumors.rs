@@ -41,6 +41,8 @@ pub(super) struct Rumors {
     /// which it was buffered.
     waiting: Map<Place, Vec<(Instant, Rumor)>>,
     waiting_len: u32,
+    /// The chain of all writes that superseded nothing.
+    empty_chain: Arc<Chain>,
     /// The work spent on the rumors of the current message; see `WORK_MAX`.
     work: usize,
 }
@@ -56,7 +58,7 @@ struct Received {
 
 /// The earlier writes that a write superseded, newest first. The fields are copied from its rumor; see
 /// [`Rumor::only_whole`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Chain {
     passed: Vec<Dot>,
     replaced: Vec<Dot>,
@@ -87,8 +89,13 @@ impl Rumors {
             let before = self.heard.get(dot).and_then(|heard| heard.before.clone());
             self.note(*dot, Received { is_rumored: true, before }, limits, now);
         }
-        let chain = || Arc::new(Chain { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() });
-        let before = (!rumor.only_whole).then(chain);
+        let before = if rumor.only_whole {
+            None
+        } else if rumor.passed.is_empty() && rumor.replaced.is_empty() {
+            Some(self.empty_chain.clone())
+        } else {
+            Some(Arc::new(Chain { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() }))
+        };
         for write in &rumor.writes {
             self.note(write.dot, Received { is_rumored: true, before: before.clone() }, limits, now);
         }

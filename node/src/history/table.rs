@@ -9,12 +9,11 @@ use super::record::Record;
 use super::snapshot::Snapshot;
 use super::summary::Summary;
 use super::version::Author;
+use hashbrown::hash_table::{Entry, HashTable};
 use rumormill_core::Instant;
 use rumormill_core::store::Key;
 use std::borrow::Borrow;
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap, HashSet};
-use std::hash::{BuildHasherDefault, Hasher};
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
@@ -32,22 +31,9 @@ impl KeyHash {
     }
 }
 
-/// Uses the low bits of a [`KeyHash`] instead of hashing it again.
-#[derive(Debug, Default)]
-struct LowBits(u64);
-
-impl Hasher for LowBits {
-    fn write(&mut self, _bytes: &[u8]) {
-        unreachable!("a key hash is a u128");
-    }
-
-    fn write_u128(&mut self, hash: u128) {
-        self.0 = hash as u64;
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
+/// Returns the hash that locates a key's list: the low bits of its [`KeyHash`].
+fn slot_hash(key: &str) -> u64 {
+    KeyHash::of(key).0 as u64
 }
 
 /// A key that can be looked up by a string.
@@ -83,7 +69,7 @@ impl Size {
 #[derive(Debug, Default)]
 pub(super) struct Table {
     /// The lists are boxed, because half of the slots can be empty and the table is copied when it grows.
-    lists: HashMap<KeyHash, Box<List>, BuildHasherDefault<LowBits>>,
+    lists: HashTable<Box<List>>,
     /// The keys of `lists` in order.
     keys: BTreeSet<Name>,
     pub(super) size: Size,
@@ -110,16 +96,16 @@ impl Table {
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&List> {
-        self.get_by_hash(KeyHash::of(key)).filter(|list| list.key.as_str() == key)
+        self.lists.find(slot_hash(key), |list| list.key.as_str() == key).map(Box::as_ref)
     }
 
     pub(super) fn get_by_hash(&self, hash: KeyHash) -> Option<&List> {
-        self.lists.get(&hash).map(Box::as_ref)
+        self.lists.find(hash.0 as u64, |list| KeyHash::of(list.key.as_str()) == hash).map(Box::as_ref)
     }
 
     /// Returns all lists in an arbitrary order.
     pub(super) fn lists(&self) -> impl Iterator<Item = &List> {
-        self.lists.values().map(Box::as_ref)
+        self.lists.iter().map(Box::as_ref)
     }
 
     /// Returns the keys that have a list, in order from `start`.
@@ -146,39 +132,36 @@ impl Table {
 
     /// Changes the list of `key`. An absent list is passed as empty, and an empty list is removed.
     pub(super) fn update(&mut self, key: &str, change: impl FnOnce(&mut List)) {
-        let hash = KeyHash::of(key);
-        let list = match self.lists.entry(hash) {
-            Entry::Occupied(entry) => entry.into_mut(),
+        let entry = self.lists.entry(
+            slot_hash(key),
+            |list| list.key.as_str() == key,
+            |list| slot_hash(list.key.as_str()),
+        );
+        let mut entry = match entry {
+            Entry::Occupied(entry) => entry,
             Entry::Vacant(entry) => {
                 let Ok(key) = Key::new(key) else { return };
                 self.keys.insert(Name(key.clone()));
                 entry.insert(Box::new(List::new(key, self.snapshots)))
             }
         };
-        if list.key.as_str() != key {
-            // Two keys have the same hash. The second one has no list, so all of its changes count as evicted.
-            let mut unstored = List::new(list.key.clone(), self.snapshots);
-            change(&mut unstored);
-            self.evicted.insert(key, unstored.needed_until());
-            return;
-        }
-        change_list(list, self.snapshot.as_mut(), &mut self.size, change);
-        if list.is_empty() {
-            self.lists.remove(&hash);
+        change_list(entry.get_mut(), self.snapshot.as_mut(), &mut self.size, change);
+        if entry.get().is_empty() {
+            entry.remove();
             self.keys.remove(key);
         }
     }
 
     /// Applies `change` to all lists in an arbitrary order, and removes those that become empty.
     pub(super) fn update_all(&mut self, mut change: impl FnMut(&mut List)) {
-        self.lists.retain(|_, list| {
+        self.lists.retain(|list| {
             change_list(list, self.snapshot.as_mut(), &mut self.size, &mut change);
             if list.is_empty() {
                 self.keys.remove(list.key.as_str());
             }
             !list.is_empty()
         });
-        self.lists.shrink_to(self.lists.len() + self.lists.len() / 4);
+        self.lists.shrink_to(self.lists.len() + self.lists.len() / 4, |list| slot_hash(list.key.as_str()));
         self.authors.retain(|author| Arc::strong_count(author) > 1);
     }
 
@@ -222,7 +205,7 @@ impl Table {
                     snapshot.next_key = Some(key.to_string());
                     break;
                 }
-                let list = self.lists.get_mut(&KeyHash::of(key.as_str()));
+                let list = self.lists.find_mut(slot_hash(key.as_str()), |list| list.key == *key);
                 snapshot.preserve(list.expect("every key in the index has a list"));
             }
         }
