@@ -50,7 +50,11 @@ struct LocalKeys(Arc<Proofs>);
 
 /// Sets up an accepted connection, with TLS if the client starts a handshake. The returned extensions are
 /// added to each of its requests.
-pub(super) async fn open(stream: TcpStream, lock: Option<&KeySource>) -> io::Result<(Stream, Extensions)> {
+pub(super) async fn open(
+    stream: TcpStream,
+    lock: Option<&KeySource>,
+    handshake_turns: &tokio::sync::Mutex<()>,
+) -> io::Result<(Stream, Extensions)> {
     let opening = async {
         let (mut first, mut extensions) = ([0], Extensions::new());
         if lock.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
@@ -65,7 +69,7 @@ pub(super) async fn open(stream: TcpStream, lock: Option<&KeySource>) -> io::Res
             }
             _ => return Ok((Box::new(stream) as Stream, extensions)),
         };
-        let (stream, binding) = proofs.tls().accept(stream).await?;
+        let (stream, binding) = proofs.tls().accept(stream, handshake_turns).await?;
         extensions.insert(binding);
         Ok((Box::new(stream) as Stream, extensions))
     };

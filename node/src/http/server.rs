@@ -21,7 +21,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_io_timeout::TimeoutStream;
@@ -107,6 +107,7 @@ pub(super) async fn serve_up_to(
     let unauthenticated_max = STRANGERS_MAX.min(files_max() / 8).max(1);
     let pools = Pools::new(limits, unauthenticated_max);
     let (draining, drain) = watch::channel(false);
+    let handshake_turns = Arc::new(Mutex::new(()));
     let mut connections = JoinSet::new();
     tokio::pin!(stop);
     loop {
@@ -120,9 +121,10 @@ pub(super) async fn serve_up_to(
                 let app = app.clone();
                 let mut drain = drain.clone();
                 let lock = lock.clone();
+                let turns = handshake_turns.clone();
                 connections.spawn(async move {
                     tokio::select! {
-                        () = connection(stream, Remote(remote), app, lock, &admission, &mut drain) => {}
+                        () = connection(stream, Remote(remote), app, lock, &turns, &admission, &mut drain) => {}
                         () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
@@ -147,6 +149,7 @@ async fn connection(
     remote: Remote,
     app: App,
     lock: Option<KeySource>,
+    handshake_turns: &Mutex<()>,
     admission: &Admission,
     drain: &mut watch::Receiver<bool>,
 ) {
@@ -154,7 +157,7 @@ async fn connection(
         stream.set_nodelay(true)?;
         #[cfg(target_os = "linux")]
         limit_send_queue(&stream);
-        authentication::open(stream, lock.as_ref()).await
+        authentication::open(stream, lock.as_ref(), handshake_turns).await
     };
     let opened = tokio::select! {
         opened = opening => opened,

@@ -22,8 +22,8 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
+use tokio::sync::Mutex;
+use tokio::task::yield_now;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, client, server};
 
 /// The first byte of every TLS connection, the type of a handshake record (RFC 8446, section 5.1). No HTTP
@@ -32,10 +32,6 @@ pub(crate) const FIRST_BYTE: u8 = 22;
 
 /// The exporter label. Unregistered labels must start with `EXPERIMENTAL` (RFC 5705, section 4).
 const LABEL: &[u8] = b"EXPERIMENTAL rumormill key";
-
-/// Limits concurrent server handshakes. Each costs about 0.25 ms of CPU time, and unauthenticated clients can
-/// start thousands per second. Running a bounded number on blocking threads keeps gossip responsive.
-static HANDSHAKES: Semaphore = Semaphore::const_new(2);
 
 /// Maximum length of a peer's certificate chain. Few CAs use more than two intermediate certificates.
 const CHAIN_MAX: usize = 8;
@@ -208,14 +204,19 @@ impl Tls {
     }
 
     /// Performs the server handshake on a connection that starts with [`FIRST_BYTE`].
+    ///
+    /// A handshake costs about 0.25 ms of CPU time, and unauthenticated clients can start thousands per second. The
+    /// connections that share `turns` therefore compute one at a time, and all other tasks run in between. A blocking
+    /// thread would make each handshake wait for the scheduler twice, which starves a seed on an overloaded machine.
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
+        turns: &Mutex<()>,
     ) -> io::Result<(server::TlsStream<TcpStream>, Binding)> {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        let turn = HANDSHAKES.acquire().await.map_err(io::Error::other)?;
-        let listening = self.listening.clone();
-        let answered = spawn_blocking(move || hello.into_stream(listening)).await?;
+        let turn = turns.lock().await;
+        yield_now().await;
+        let answered = hello.into_stream(self.listening.clone());
         drop(turn);
         let stream = answered.await?;
         let binding = Binding::of(stream.get_ref().1, self.ca.as_ref())?;
