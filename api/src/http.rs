@@ -6,6 +6,7 @@
 //! request.
 
 use crate::role::Role;
+use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Generation, Incarnation, NodeId, Status, Tags, Tuning};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -261,6 +262,22 @@ pub struct MemberView {
     /// Latest status report of the member. Null if none was requested: nodes request reports only while an
     /// observer is connected.
     pub report: Option<ReportView>,
+}
+
+impl MemberView {
+    /// Returns `true` if the member is a node that accepts no links. Any other member without an address is a browser
+    /// client.
+    pub fn is_outbound_only(&self) -> bool {
+        self.address.is_none() && self.tags.contains_key(OUTBOUND_ONLY_TAG)
+    }
+
+    /// Returns the names of the members to which an outbound-only member keeps links.
+    pub fn hubs(&self) -> Vec<&str> {
+        match self.tags.get(OUTBOUND_ONLY_TAG) {
+            Some(names) if self.address.is_none() => names.split_terminator(',').collect(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// Status that a member reported about itself.

@@ -178,7 +178,8 @@ impl NodeHandle {
         &self.0.id
     }
 
-    /// Returns the address that the node advertises to its peers.
+    /// Returns the address that the node advertises to its peers. For an outbound-only node, this is the address
+    /// that it listens on, which accepts no links.
     pub fn address(&self) -> &Address {
         &self.0.address
     }
@@ -277,7 +278,9 @@ impl NodeHandle {
             }
             None => vec![address],
         };
-        check_reach(&self.0.address, &all)?;
+        if !self.call(|driver| driver.engine.is_outbound_only()).await? {
+            check_reach(&self.0.address, &all)?;
+        }
         let asked = all.clone();
         self.call(move |driver| {
             let now = driver.now();
@@ -322,6 +325,8 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn ready(&self) -> Result<(), Stopped> {
+        // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
+        self.gate_opened().await?;
         while self.call(StoreDriver::check_ready).await?.is_err() {
             sleep(JOIN_PAUSE).await;
         }

@@ -117,6 +117,10 @@ pub(crate) struct Host {
     pub(crate) clock: Clock,
     /// Whether the process is paused.
     pub(crate) paused: bool,
+    /// Whether the node starts without an address.
+    pub(crate) is_outbound_only: bool,
+    /// Whether the process must wait for the shared processor.
+    pub(crate) shares_cpu: bool,
     /// Time for which each input is queued before the engine handles it. Zero unless the node is slow.
     pub(crate) delay: Duration,
     /// Queued inputs with their due times, in arrival order.
@@ -153,6 +157,8 @@ impl Host {
             moves: 0,
             clock: Clock::default(),
             paused: false,
+            is_outbound_only: false,
+            shares_cpu: false,
             delay: Duration::ZERO,
             inbox: VecDeque::new(),
             backlog: 0,
@@ -172,7 +178,8 @@ impl Host {
 
     /// Returns `true` if inputs are handled immediately instead of being queued.
     pub(crate) fn is_prompt(&self) -> bool {
-        self.engine.is_none() || (self.inbox.is_empty() && !self.paused && self.delay.is_zero())
+        self.engine.is_none()
+            || (self.inbox.is_empty() && !self.paused && !self.shares_cpu && self.delay.is_zero())
     }
 
     /// Queues an input for a paused or slow process, and returns the time at which it is due to be handled.

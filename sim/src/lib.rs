@@ -51,11 +51,16 @@ pub mod failures;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod tables;
 
-pub use checkers::{Checked, Property, Violation, check, check_on, check_until_settled};
+pub use checkers::{
+    Checked, Property, Violation, check, check_extended, check_extended_until_settled, check_on,
+    check_until_settled,
+};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use failures::{FailuresConfig, FailuresResult};
 pub use latency::Latency;
-pub use scenario::{Act, Network, Scenario, ScenarioError, Start, Timed};
+pub use scenario::{
+    Act, Condition, ExtendedScenario, Network, Scenario, ScenarioError, Start, Timed, TimedCondition,
+};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use scenarios::trace_hash_of;
 pub use sim::{ActError, Carried, InFlight, NodeView, Sim, Step, Totals};

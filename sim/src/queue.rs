@@ -28,6 +28,10 @@ pub(crate) enum Scheduled {
     Turn { plan: u32 },
     /// An action of the scenario is due.
     Act { index: u32 },
+    /// A condition of the scenario is due.
+    Condition { index: u32 },
+    /// The shared processor is free for the next node.
+    Cpu,
 }
 
 /// The reason why a link terminated, as reported to the node at one of its ends.
@@ -45,7 +49,8 @@ pub(crate) enum CloseReason {
 /// same instant. `Sim::apply` uses the same order, so a recorded scenario reproduces interactive actions
 /// exactly.
 const RANK_EVENT: u8 = 0;
-const RANK_ACT: u8 = 1;
+const RANK_CONDITION: u8 = 1;
+const RANK_ACT: u8 = 2;
 
 type Entry = Reverse<(Instant, u8, u64, Scheduled)>;
 
@@ -57,7 +62,11 @@ pub(crate) struct Queue {
 
 impl Queue {
     pub(crate) fn push(&mut self, at: Instant, what: Scheduled) {
-        let rank = if matches!(what, Scheduled::Act { .. }) { RANK_ACT } else { RANK_EVENT };
+        let rank = match what {
+            Scheduled::Act { .. } => RANK_ACT,
+            Scheduled::Condition { .. } => RANK_CONDITION,
+            _ => RANK_EVENT,
+        };
         self.sequence += 1;
         self.heap.push(Reverse((at, rank, self.sequence, what)));
     }
@@ -73,6 +82,6 @@ impl Queue {
     /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
     pub(crate) fn next_but_acts(&self) -> Option<Instant> {
         let Reverse((at, rank, _, _)) = self.heap.peek()?;
-        (*rank == RANK_EVENT).then_some(*at)
+        (*rank != RANK_ACT).then_some(*at)
     }
 }

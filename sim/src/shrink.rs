@@ -3,8 +3,8 @@
 //! The shrinker removes actions and nodes, resets network conditions and settings to their defaults, and
 //! shortens the run, as long as the same property is still violated. Shrinking is deterministic.
 
-use crate::checkers::{Violation, check};
-use crate::scenario::{Act, Network, Scenario, Start};
+use crate::checkers::{Violation, check, check_extended};
+use crate::scenario::{Act, ExtendedScenario, Network, Scenario, Start};
 use rumormill_core::{Duration, Tuning};
 
 /// Default limit on the number of simulations used to shrink one scenario. It is intended to reduce a
@@ -26,6 +26,27 @@ pub struct Shrunken {
 /// property.
 pub fn shrink(scenario: &Scenario, runs_max: u32) -> Option<Shrunken> {
     shrink_with(scenario, runs_max, |scenario| check(scenario).ok()?.violation)
+}
+
+/// Like [`shrink`], for a scenario with conditions. Returns the smallest failing scenario and its violation.
+pub fn shrink_extended(scenario: &ExtendedScenario, runs_max: u32) -> Option<(ExtendedScenario, Violation)> {
+    let find = |scenario: &ExtendedScenario| check_extended(scenario).ok()?.violation;
+    let property = find(scenario)?.property;
+    let mut best = scenario.clone();
+    let mut runs_left = runs_max;
+    for index in (0..best.conditions.len()).rev().take(runs_max as usize / 2) {
+        let mut candidate = best.clone();
+        candidate.conditions.remove(index);
+        runs_left -= 1;
+        if find(&candidate).is_some_and(|violation| violation.property == property) {
+            best = candidate;
+        }
+    }
+    // A candidate that lacks a node of a remaining condition is invalid, and is therefore rejected.
+    let with_conditions =
+        |base: &Scenario| ExtendedScenario { base: base.clone(), conditions: best.conditions.clone() };
+    let shrunken = shrink_with(&best.base, runs_left, |base| find(&with_conditions(base)))?;
+    Some((with_conditions(&shrunken.scenario), shrunken.violation))
 }
 
 /// Like [`shrink`], but uses `find` to detect violations.

@@ -42,6 +42,8 @@ pub(crate) struct Broadcast<S: State> {
     plumtree: Plumtree<S>,
     pub(crate) recent: RecentWrites,
     pub(crate) throttle: Throttle,
+    /// Until this time, broadcasts may miss members that this node or a peer cannot dial.
+    pub(crate) gaps_until: Instant,
     zones: Zones,
     /// Recently forwarded updates, oldest first. They are sent again if a forwarder becomes unreachable.
     forwarded: VecDeque<Forwarded<S>>,
@@ -71,6 +73,7 @@ impl<S: State> Broadcast<S> {
             plumtree: Plumtree::default(),
             recent: RecentWrites::default(),
             throttle: Throttle::new(now),
+            gaps_until: Instant::ZERO,
             zones: Zones::default(),
             forwarded: VecDeque::new(),
             tree_until: None,

@@ -12,7 +12,7 @@ use crate::membership::{Member, Members, Status};
 use crate::ordered::Set;
 use crate::sort::sort;
 use crate::state::State;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
 /// Number of direct recipients of an update that other nodes also broadcast. There are two in case one has
@@ -65,6 +65,8 @@ pub(crate) struct Router<'a, S: State> {
     pub(crate) config: &'a EngineConfig,
     pub(crate) members: &'a Members,
     pub(crate) peers: &'a dyn Peers,
+    /// See [`Pace::overload`].
+    pub(crate) overload: Duration,
     pub(crate) now: Instant,
 }
 
@@ -125,6 +127,11 @@ impl<S: State> Router<'_, S> {
     /// links.
     pub(crate) fn needs_link(&self, id: &NodeId, neighbours: &[NodeId]) -> bool {
         let (own, members) = (&self.config.id, self.members);
+        for (client, hub) in [(own, id), (id, own)] {
+            if let Some(client) = members.member(client).filter(|member| member.is_outbound_only()) {
+                return client.hubs().contains(hub);
+            }
+        }
         if self.is_client() || members.member(id).is_some_and(Member::is_client) {
             return members.is_active(id);
         }
@@ -152,6 +159,7 @@ impl<S: State> Router<'_, S> {
             return self.children(None);
         }
         let mut nearest = self.neighbours();
+        nearest.retain(|id| !self.is_outbound_only(id));
         nearest.truncate(NEAREST);
         nearest
     }
@@ -179,6 +187,7 @@ impl<S: State> Router<'_, S> {
         is_bulk: bool,
     ) -> Targets {
         match self.topology() {
+            _ if self.is_outbound_only(&self.config.id) => without_ranges(self.attached(from)),
             Topology::None => Vec::new(),
             Topology::Tree | Topology::Plumtree if until.is_none() => {
                 let mut targets = [self.attached(from), self.neighbours()].concat();
@@ -204,7 +213,9 @@ impl<S: State> Router<'_, S> {
 
     /// Returns the peers to which the IDs of recent writes are announced.
     pub(crate) fn announcement_targets(&self) -> Set<NodeId> {
-        let targets = if self.topology() != Topology::Ranges {
+        let targets = if self.now < self.broadcast.gaps_until {
+            self.active_peers()
+        } else if self.topology() != Topology::Ranges {
             self.neighbours()
         } else if self.broadcast.recent.is_lossy(self.now) {
             let distances = self.distances(ANNOUNCED_TO);
@@ -253,10 +264,23 @@ impl<S: State> Router<'_, S> {
         if is_in_tree && !self.members.has_clients() {
             return Vec::new();
         }
-        let is_client = |id: &NodeId| self.members.member(id).is_some_and(Member::is_client);
         let mut ids = self.active_peers();
-        ids.retain(|id| Some(id) != from && (!is_in_tree || is_client(id)));
+        ids.retain(|id| Some(id) != from);
+        if let Some(own) = self.members.member(&self.config.id).filter(|own| own.is_outbound_only()) {
+            // The relay broadcasts this node's updates. A second broadcast would overlap with that one.
+            ids.retain(|id| from.is_none() && own.relay.as_ref() == Some(id));
+        } else if is_in_tree {
+            ids.retain(|id| self.members.member(id).is_some_and(|member| self.relays_for(member)));
+        }
         ids
+    }
+
+    /// Returns `true` if a connected member depends on this node for broadcasts.
+    fn relays_for(&self, member: &Member) -> bool {
+        match &member.relay {
+            Some(relay) if member.is_outbound_only() => *relay == self.config.id,
+            _ => member.is_client(),
+        }
     }
 
     /// Returns the recipients of a range broadcast, of which at most `most` on this node's ring forward it.
@@ -371,7 +395,11 @@ impl<S: State> Router<'_, S> {
 
     /// Returns the inputs of the topology throttle.
     pub(crate) fn pace(&self) -> Pace {
-        Pace { interval: self.config.tuning.interval_us, members: self.members.len() }
+        Pace {
+            interval: self.config.tuning.interval_us,
+            members: self.members.len(),
+            overload: self.overload,
+        }
     }
 
     fn is_forming(&self) -> bool {
@@ -380,6 +408,10 @@ impl<S: State> Router<'_, S> {
 
     fn is_suspect(&self, id: &NodeId) -> bool {
         self.members.status(id) == Some(Status::Suspect)
+    }
+
+    fn is_outbound_only(&self, id: &NodeId) -> bool {
+        self.members.member(id).is_some_and(Member::is_outbound_only)
     }
 
     fn is_client(&self) -> bool {

@@ -34,6 +34,20 @@ const RECORD_BATCHES: u64 = 80;
 /// A cluster is considered to be forming if it grows by more than 1/`FORMING_SHARE` within a round.
 const FORMING_SHARE: usize = 8;
 
+/// Number of rounds for which a large cluster counts as forming after such growth. Its nodes learn of each other in
+/// bursts.
+const FORMING_ROUNDS: u8 = 5;
+
+/// Ratio of the time for which an overloaded node batches member records to its scheduling delay.
+const DELAYS_PER_BATCH: u64 = 4;
+
+/// Ratio of the time between the dials of an overloaded node to its scheduling delay. One handshake ends in that time.
+const DELAYS_PER_DIAL: u64 = 16;
+
+/// Number of neighbours that a node of a large cluster dials together after the cluster has formed. All nodes
+/// would otherwise dial all of their fingers in the same round.
+const DIALS_MAX: usize = 4;
+
 /// The inputs that determine the throttle's delays.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
@@ -41,6 +55,8 @@ pub(crate) struct Pace {
     pub(crate) interval: Duration,
     /// The number of known members.
     pub(crate) members: usize,
+    /// The node's scheduling delay, or zero if it is not overloaded.
+    pub(crate) overload: Duration,
 }
 
 impl Pace {
@@ -51,7 +67,13 @@ impl Pace {
 
     /// Returns the time for which member records are batched.
     fn batch_window(self) -> Duration {
-        self.pause().min(self.interval * 4) / RECORD_BATCHES
+        let usual = self.pause().min(self.interval * 4) / RECORD_BATCHES;
+        usual.max(self.overload * DELAYS_PER_BATCH)
+    }
+
+    /// Returns `true` if the cluster is so large that its nodes can overload their machines by dialling each other.
+    fn is_large(self) -> bool {
+        self.members >= FOLLOWED_AT_ONCE
     }
 }
 
@@ -71,6 +93,12 @@ pub(crate) struct Throttle {
     newcomers: Set<NodeId>,
     /// The number of known members at the start of the current round.
     known: usize,
+    /// The number of further rounds for which the cluster counts as forming.
+    forming_rounds: u8,
+    /// Whether the node has taken part in the formation of a large cluster, and still lacks links to some neighbours.
+    is_ramping_up: bool,
+    /// When an overloaded node may next dial a neighbour.
+    overloaded_dial_at: Instant,
     /// The last time that the member list changed. While it keeps changing, it is not sent before `list_due`.
     changed_at: Instant,
     list_due: Instant,
@@ -86,6 +114,9 @@ impl Throttle {
             children: Vec::new(),
             newcomers: Set::new(),
             known: 0,
+            forming_rounds: 0,
+            is_ramping_up: false,
+            overloaded_dial_at: now,
             changed_at: now,
             list_due: now,
         }
@@ -103,12 +134,40 @@ impl Throttle {
 
     /// Records the cluster size at the start of a round.
     pub(crate) fn on_round(&mut self, pace: Pace) {
+        self.forming_rounds = self.forming_rounds.saturating_sub(1);
+        // The first call reports the members that were known from the start.
+        if self.known > 0 && self.is_growing(pace) && (pace.is_large() || !pace.overload.is_zero()) {
+            self.forming_rounds = FORMING_ROUNDS;
+            self.is_ramping_up = true;
+        }
         self.known = pace.members;
     }
 
     /// Returns `true` if the cluster is growing so fast that new links would soon be obsolete.
     pub(crate) fn is_forming(&self, pace: Pace) -> bool {
+        self.forming_rounds > 0 || self.is_growing(pace)
+    }
+
+    fn is_growing(&self, pace: Pace) -> bool {
         pace.members > self.known + self.known / FORMING_SHARE
+    }
+
+    /// Returns how many of the `missing` neighbours may be dialled now. The others are dialled in later rounds.
+    pub(crate) fn take_dials(&mut self, missing: usize, pace: Pace, now: Instant) -> usize {
+        if missing <= DIALS_MAX && !self.is_forming(pace) {
+            self.is_ramping_up = false;
+        }
+        if missing == 0 {
+            return 0;
+        }
+        if pace.overload.is_zero() {
+            return if self.is_ramping_up { DIALS_MAX } else { missing };
+        }
+        if now < self.overloaded_dial_at {
+            return 0;
+        }
+        self.overloaded_dial_at = now + pace.overload * DELAYS_PER_DIAL;
+        1
     }
 
     /// Records a new link to `peer`. `is_new` means that the peer was not in the member list.
@@ -201,7 +260,7 @@ mod tests {
     #[test]
     fn large_changing_cluster_is_throttled_except_for_joining_peers() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
-        let pace = Pace { interval: Duration::from_secs(1), members: 1_280 };
+        let pace = Pace { interval: Duration::from_secs(1), members: 1_280, overload: Duration::ZERO };
         let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
         let mut throttle = Throttle::new(at(0));
         throttle.on_link(&a, true);

@@ -84,6 +84,8 @@ impl<S: State> Engine<S> {
                     expiry,
                     (self.pending.deadline(), Due::Token),
                     (self.detection_deadline(), Due::Answer),
+                    (self.uplinks.as_ref().map(|uplinks| uplinks.check_at), Due::Answer),
+                    (self.hub.check_at, Due::Answer),
                     (self.newcomers_deadline(), Due::Answer),
                     ((!self.discarded_from.is_empty()).then_some(self.waking_until), Due::Answer),
                     (broadcast.recent.deadline(), Due::Announcement),

@@ -3,9 +3,10 @@
 //! round.
 
 use super::{Engine, Lifecycle};
+use crate::config::INDIRECT_PROBES_MAX;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::detector::Step;
-use crate::membership::member::{Member, Status};
+use crate::membership::member::{ACCUSERS_MAX, Member, Status};
 use crate::membership::{CONFIRMERS, TRY_EVERY};
 use crate::state::State;
 use crate::sync::PendingSummary;
@@ -21,9 +22,7 @@ impl<S: State> Engine<S> {
         for id in self.membership.take_refused(now) {
             self.dial(Target::Peer(id), now);
         }
-        for step in
-            self.membership.detector.due(&self.config.tuning, self.membership.list().active_count(), now)
-        {
+        for step in self.membership.detector.due(&self.config.tuning, self.assumed_probers(), now) {
             match step {
                 // The probe itself may have been lost, so send the same request again.
                 Step::Ask(id) => {
@@ -36,6 +35,12 @@ impl<S: State> Engine<S> {
                     match self.membership.take_death(&id) {
                         Some(update) => self.mark_down(update),
                         None => self.suspect_member(&id),
+                    }
+                    if self.is_outbound_only() {
+                        // A router that has forgotten the connection may drop its packets without a reset.
+                        self.close_silent_links(&id);
+                        // The duration of the outage must not count as a response time.
+                        self.membership.detector.on_gone(&id);
                     }
                 }
                 Step::Down(id) => self.declare_down(&id),
@@ -50,9 +55,18 @@ impl<S: State> Engine<S> {
         }
     }
 
+    /// Returns the cluster size that determines the suspicion timeout.
+    ///
+    /// A node that knows only its seed would use the shortest timeout, because no member could confirm a suspicion. If
+    /// that node is overloaded, the seed is probably busy with many others.
+    pub(super) fn assumed_probers(&self) -> u32 {
+        let known = self.membership.list().prober_count();
+        if self.is_overloaded() { known.max(ACCUSERS_MAX as u32 + 1) } else { known }
+    }
+
     /// Returns when the next failure detection step is due.
     pub(super) fn detection_deadline(&self) -> Option<Instant> {
-        let active = self.membership.list().active_count();
+        let active = self.assumed_probers();
         let answers = self.membership.detector.deadline(&self.config.tuning, active);
         answers.into_iter().chain(self.membership.refused_deadline()).min()
     }
@@ -143,6 +157,7 @@ impl<S: State> Engine<S> {
             self.keep_name(target);
         }
         if heard {
+            self.settle_dispute(target);
             self.membership.on_answer(target);
             self.membership.detector.on_ack(target, from);
         } else {
@@ -187,11 +202,11 @@ impl<S: State> Engine<S> {
     /// itself, it does so first, because a refutation may still be in transit.
     fn declare_down(&mut self, id: &NodeId) {
         let Some(record) = self.membership.list().member(id).cloned() else { return };
-        if record.status != Status::Suspect {
+        if record.status != Status::Suspect || self.is_outbound_only() {
             return;
         }
         let has_asked = record.accusers.contains(&self.config.id) || self.membership.detector.has_failed(id);
-        let can_ask = !record.is_client() || self.links.preferred(id).is_some();
+        let can_ask = !record.is_light_client() || self.links.preferred(id).is_some();
         if can_ask && !has_asked {
             self.check_death(record);
         } else {
@@ -211,14 +226,41 @@ impl<S: State> Engine<S> {
         self.close_silent_links(&id);
     }
 
+    /// Returns the connected peers that may be able to reach the target.
+    fn possible_helpers(&self, target: &NodeId) -> Vec<NodeId> {
+        if self.is_outbound_only() {
+            // This node needs to know whether its own link works.
+            return Vec::new();
+        }
+        let mut peers = self.linked_partners();
+        peers.retain(|id| id != target && !self.membership.detector.gave_up(id));
+        if let Some(member) = self.membership.list().member(target).filter(|member| member.is_outbound_only())
+        {
+            let hubs = member.hubs();
+            peers.retain(|id| hubs.contains(id));
+        } else if peers.len() < usize::from(self.config.tuning.indirect_probes) {
+            peers.extend(self.peers_of_hub(target));
+        }
+        peers
+    }
+
     /// Requests indirect probes from random connected peers, and from the relay that last reached the target.
     fn request_indirect_probes(&mut self, target: &NodeId) {
         let detector = &self.membership.detector;
-        let mut linked = self.linked_partners();
-        linked.retain(|id| id != target && !detector.gave_up(id));
+        let mut linked = self.possible_helpers(target);
+        let is_uplink = self.is_outbound_only()
+            || self.membership.list().member(target).is_some_and(Member::is_outbound_only);
+        if is_uplink && linked.is_empty() {
+            return self.membership.detector.skip_indirect_probes(target);
+        }
         let known = detector.last_helper(target).and_then(|id| linked.iter().position(|other| other == id));
         let mut helpers: Vec<NodeId> = known.map(|at| linked.remove(at)).into_iter().collect();
-        let count = u32::from(self.config.tuning.indirect_probes).saturating_sub(helpers.len() as u32);
+        let mut wanted = self.config.tuning.indirect_probes;
+        if wanted > 0 && helpers.is_empty() && self.undiallable_members().any(|id| id == target) {
+            // Most peers cannot dial the target either.
+            wanted = INDIRECT_PROBES_MAX;
+        }
+        let count = u32::from(wanted).saturating_sub(helpers.len() as u32);
         let drawn = self.rng.sample(linked.len() as u32, count);
         helpers.extend(drawn.into_iter().map(|at| linked[at as usize].clone()));
         self.membership.detector.helped(target, helpers.len() as u8);

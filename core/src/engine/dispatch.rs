@@ -52,6 +52,7 @@ impl<S: State> Engine<S> {
             Input::Sent { link } => self.on_sent(link),
             Input::Timeout => self.on_timeout(now),
         }
+        self.update_hubs();
         self.update_sync();
     }
 
@@ -91,6 +92,8 @@ impl<S: State> Engine<S> {
             Lifecycle::Running => {
                 self.membership.detector.on_late(late, &self.config.tuning, now);
                 self.detect(now);
+                self.check_uplinks(now);
+                self.check_outbound_only_members(now);
                 self.free_names(now);
                 self.request_discarded(now);
                 self.spread_due(now);

@@ -39,7 +39,14 @@ impl<S: State> Engine<S> {
     /// Returns the view that selects this node's broadcast targets and neighbours.
     pub(super) fn router(&self) -> Router<'_, S> {
         let Self { broadcast, config, links, now, .. } = self;
-        Router { broadcast, config, members: self.membership.list(), peers: links, now: *now }
+        Router {
+            broadcast,
+            config,
+            members: self.membership.list(),
+            peers: links,
+            overload: self.overload_delay(),
+            now: *now,
+        }
     }
 
     /// Returns the inputs of the topology throttle.
@@ -64,7 +71,8 @@ impl<S: State> Engine<S> {
         let Some(news) = news else { return };
         self.broadcast.refresh(self.membership.list(), &self.config.tuning);
         self.broadcast.on_update(&news, from, now);
-        if self.router().is_single_path() && self.broadcast.recent.is_lossy(now) {
+        let is_lossy = self.broadcast.recent.is_lossy(now) && !self.is_outbound_only();
+        if now < self.broadcast.gaps_until || (is_lossy && self.router().is_single_path()) {
             // If there are too many writes to announce, they are left to anti-entropy. A node with that many
             // new writes differs from every peer, so its next round starts a repair.
             self.broadcast.recent.announce(&news.writes, now);
@@ -210,10 +218,16 @@ impl<S: State> Engine<S> {
             return;
         }
         self.broadcast.refresh(self.membership.list(), &self.config.tuning);
-        for id in self.router().neighbours_to_dial() {
-            if !self.links.is_linked(&id) {
-                self.dial(Target::Peer(id), now);
-            }
+        let mut missing = self.router().neighbours_to_dial();
+        missing.retain(|id| !self.links.is_linked(id));
+        let allowed = self.broadcast.throttle.take_dials(missing.len(), self.pace(), now);
+        if allowed < missing.len() {
+            // A random choice gives links of all lengths, and an unreachable member cannot block the others.
+            let chosen = self.rng.sample(missing.len() as u32, allowed as u32);
+            missing = chosen.into_iter().map(|index| missing[index as usize].clone()).collect();
+        }
+        for id in missing {
+            self.dial(Target::Peer(id), now);
         }
     }
 

@@ -71,7 +71,7 @@ impl<S: State> Engine<S> {
 
     pub(super) fn exchanges_down_records(&self, peer: &NodeId) -> bool {
         self.lifecycle == Lifecycle::Running
-            && !self.is_client()
+            && !self.is_light_client()
             && !self.links.is_browser_client(peer)
             && self.links.can(peer, wire::DOWN_RECORDS)
     }

@@ -57,6 +57,9 @@ impl<S: State> Engine<S> {
             self.on_message_from(from, incarnation);
         }
         let before = self.outputs.len();
+        if extensions.has_gaps && !self.links.is_browser_client(from) {
+            self.on_gaps();
+        }
         self.broadcast.on_tree(extensions.tree_s, now);
         if kind.has_sync_flag()
             && !self.first_sync.is_finished()
@@ -143,7 +146,7 @@ impl<S: State> Engine<S> {
                 if self.links.is_browser_client(from) {
                     // A browser client is trusted only with its own record.
                     records.retain(|Record(update)| {
-                        update.member.id == *from && update.member.address.is_none()
+                        update.member.id == *from && update.member.is_light_client()
                     });
                 }
                 let is_impossible =

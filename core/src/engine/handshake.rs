@@ -3,10 +3,12 @@
 //! Name conflicts are resolved in `name_conflict` and `membership::refutation`.
 
 use super::event::Event;
+use super::send::Outgoing;
 use super::{Engine, Lifecycle};
 use crate::base::record::Record;
 use crate::id::{Incarnation, LinkId, NodeId};
 use crate::membership::member::{AHEAD_MAX, Member, Status};
+use crate::membership::{OUTBOUND_ONLY_TAG, Tags};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::transport::links::{LinkState, Target};
@@ -38,6 +40,8 @@ impl<S: State> Engine<S> {
                 | wire::ACKS
                 | wire::DEPENDENCIES
                 | wire::DOWN_RECORDS
+                | wire::HUB
+                | if self.is_outbound_only() { wire::OUTBOUND_ONLY } else { 0 }
                 | if self.instances.is_empty() { 0 } else { wire::INSTANCES }
                 | if self.state.uses_notes() { wire::NOTES } else { 0 }
                 | self.sync_flag().to_features()
@@ -60,17 +64,27 @@ impl<S: State> Engine<S> {
             return Ok(());
         }
         let Hello { node: peer, incarnation, generation, address, features, .. } = hello;
+        let is_outbound_only = features & wire::OUTBOUND_ONLY != 0;
+        if is_outbound_only && address.is_some() {
+            return Err(Refusal::new(CloseCode::Malformed, "an outbound-only node has no address"));
+        }
         if let Some(name) = self.links.get(id).and_then(|link| link.guest.as_ref()) {
-            if address.is_some() || peer != *name {
+            if address.is_some() || is_outbound_only || peer != *name {
                 let reason = alloc::format!("this browser client must use the name '{name}' and no address");
                 return Err(Refusal::new(CloseCode::NameTaken, reason));
             }
-            if self.membership.list().member(&peer).is_some_and(|known| known.address.is_some()) {
+            if self.membership.list().member(&peer).is_some_and(|known| !known.is_light_client()) {
                 return Err(Refusal::new(CloseCode::NameTaken, "the name belongs to a node"));
             }
         }
-        let greeting =
+        let mut greeting =
             Member { incarnation, ..Member::new(peer.clone(), generation, Status::Alive, address) };
+        if is_outbound_only {
+            // This marks the member until its own record arrives, which has a later version.
+            greeting.metadata.generation = generation;
+            greeting.metadata.tags =
+                Tags::from([(OUTBOUND_ONLY_TAG.into(), self.config.id.as_str().into())]).into();
+        }
         if greeting.ahead(self.now) > AHEAD_MAX {
             return Err(Refusal::new(
                 CloseCode::Malformed,
@@ -89,8 +103,18 @@ impl<S: State> Engine<S> {
         if is_replaced {
             return Err(Refusal::new(CloseCode::NameTaken, "a node that started later has this name"));
         }
-        // A leaving node has waited for the peer's `Hello` before sending its own.
+        if let Some(Target::Seed(address)) = &target
+            && self.links.preferred(&peer).is_some()
+        {
+            self.seeds.on_found(address, &peer);
+        }
+        self.check_hub(&greeting, features)?;
+        // A leaving or outbound-only node has waited for the peer's `Hello` before sending its own.
         self.send_hello(id);
+        if is_outbound_only {
+            self.admit_outbound_only(id, &peer)?;
+        }
+        self.failed_dials.remove(&peer);
         self.stats.count_received(MessageKind::Hello, bytes);
         if self.config.tracing {
             let (from, kind, bytes) = (peer.clone(), MessageKind::Hello, bytes as u32);
@@ -140,8 +164,9 @@ impl<S: State> Engine<S> {
         }
         self.announce_leave(&peer, self.now);
         self.broadcast.throttle.on_link(&peer, is_new);
-        if !dialed && !self.links.is_browser_client(&peer) && self.links.to_nodes() > self.total_links_max() {
-            self.introduce(&peer);
+        let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
+        if !dialed && !has_own_limit && self.links.to_nodes() > self.total_links_max() {
+            self.introduce(self.links.preferred(&peer).unwrap_or(id), &peer);
             return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
         }
         self.pending.on_link(&peer);
@@ -149,12 +174,16 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends a random sample of members to a joining node, so that it can connect to them instead.
-    fn introduce(&mut self, peer: &NodeId) {
+    pub(super) fn introduce(&mut self, link: LinkId, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
         let others =
             drawn.filter_map(|at| Some(Record(self.member_update(self.membership.list().tree_at(at)?))));
         let records = others.collect();
-        self.send_control(peer, Message::Members { records, compare: None }, Cause::Greeting);
+        self.send_message(
+            link,
+            peer,
+            Outgoing::new(Message::Members { records, compare: None }, Cause::Greeting),
+        );
     }
 
     /// Checks that the link connects the intended nodes. A node of another cluster may have taken over a
@@ -174,15 +203,21 @@ impl<S: State> Engine<S> {
         Err(Refusal::new(CloseCode::Misdirected, reason))
     }
 
-    /// Makes the peer this node's relay, if this node is a client node and has no connected relay.
+    /// Makes the peer this node's relay, if this node is a light client and has no connected relay.
     pub(super) fn take_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own().clone();
         let has_relay = own.relay.as_ref().is_some_and(|relay| self.links.preferred(relay).is_some());
-        let is_active_client = self.lifecycle == Lifecycle::Running && self.is_client();
+        let is_active_client = self.lifecycle == Lifecycle::Running && self.is_light_client();
         if !is_active_client || has_relay || self.membership.list().member(peer).is_none_or(Member::is_client)
         {
             return;
         }
+        self.set_relay(peer);
+    }
+
+    /// Announces the peer as this node's relay.
+    pub(super) fn set_relay(&mut self, peer: &NodeId) {
+        let own = self.membership.own();
         let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
         self.on_member(Member { relay: Some(peer.clone()), ..self.membership.refreshed(incarnation) }, None);
     }

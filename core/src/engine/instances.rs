@@ -15,6 +15,7 @@ use crate::ordered::Map;
 use crate::state::State;
 use crate::sync::has_list;
 use crate::sync::lists::FRAME_BYTES;
+use crate::transport::links::Links;
 use crate::wire::{self, Cause, Extensions, InstanceSync, ListVersion, MemberUpdate, SyncFlag};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -25,7 +26,7 @@ impl<S: State> Engine<S> {
     pub(super) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
         // The peer may have been restarted with another release.
         self.instances.capable.remove(&peer.id);
-        if self.is_client() || peer.is_client() {
+        if self.is_light_client() || peer.is_light_client() {
             return;
         }
         if features & wire::INSTANCES != 0 {
@@ -35,7 +36,7 @@ impl<S: State> Engine<S> {
         if SyncFlag::from_features(features) == SyncFlag::SYNCED {
             return;
         }
-        let targets = self.instances.targets_for(&peer.id, self.membership.list());
+        let targets = self.instances.targets_for(&peer.id, features & wire::HUB != 0, self.membership.list());
         if !targets.is_empty() {
             let mut next = Outgoing::empty(Cause::Greeting);
             next.instances = Some(InstanceSync { targets, ..InstanceSync::default() });
@@ -55,8 +56,8 @@ impl<S: State> Engine<S> {
         fresh: &mut Vec<NodeId>,
     ) -> Map<NodeId, u64> {
         let mut patchable = Map::new();
-        // Client nodes use only member records. A browser client therefore cannot change or request a list.
-        if self.is_client() || self.links.is_browser_client(from) {
+        // Light clients use only member records. A browser client therefore cannot change or request a list.
+        if self.is_light_client() || self.links.is_browser_client(from) {
             return patchable;
         }
         if let Some(Record(sync)) = &extensions.instances {
@@ -89,7 +90,7 @@ impl<S: State> Engine<S> {
         let known = self.instances.version(&member);
         let metadata = Metadata { version: patch.version, ..Metadata::default() };
         let is_applicable = member.id != self.config.id
-            && !member.is_client()
+            && !member.is_light_client()
             && patch.generation == member.generation
             && patch.version > known
             && is_listed(patch.version)
@@ -138,20 +139,34 @@ impl<S: State> Engine<S> {
         if self.lifecycle != Lifecycle::Running || !self.instances.requested.insert(id.clone()) {
             return;
         }
-        let peer = match self.instances.capable.contains(source) {
-            true => source,
-            // The source is a released node. Only the member itself is certain to have the list.
-            false if self.membership.list().is_active(id) => id,
-            false => return,
-        };
-        self.outbox(peer).instances.requests.insert(id.clone());
+        if let Some(peer) = self.list_source(id, source) {
+            self.outbox(&peer).instances.requests.insert(id.clone());
+        }
+    }
+
+    /// Returns `source` if it can have the member's list, and otherwise a peer that is certain to obtain it.
+    fn list_source(&self, id: &NodeId, source: &NodeId) -> Option<NodeId> {
+        let member = self.membership.list().member(id)?;
+        if self.instances.capable.contains(source) && replicates_list(source, member, &self.links) {
+            return Some(source.clone());
+        }
+        if self.is_outbound_only() {
+            return self.membership.own().relay.clone();
+        }
+        if !member.status.is_active() {
+            return None;
+        }
+        match &member.relay {
+            Some(relay) if *relay != self.config.id => Some(relay.clone()),
+            _ => Some(id.clone()),
+        }
     }
 
     /// Requests the lists that are still missing from a random peer that supports lists. Now and then, and
     /// always if there is no such peer, it requests them from the members themselves.
     pub(super) fn retry_instance_lists(&mut self) {
         let is_due = self.instances.on_round(|peer| self.links.preferred(peer).is_some());
-        if !is_due || self.is_client() {
+        if !is_due || self.is_light_client() {
             return;
         }
         let capable = &self.instances.capable;
@@ -182,6 +197,7 @@ impl<S: State> Engine<S> {
             };
             if room > 0
                 && lists.capable.contains(peer)
+                && members.member(&id).is_some_and(|member| replicates_list(peer, member, &self.links))
                 && records.get(&id) == Some(&Cause::Tree)
                 && let Some(list) = list_of(&id).filter(is_current)
             {
@@ -213,8 +229,13 @@ impl<S: State> Engine<S> {
         sync: Option<InstanceSync>,
         records: &[Record<MemberUpdate>],
     ) -> Option<InstanceSync> {
-        let offers = !self.is_client() && records.iter().any(|Record(update)| has_list(&update.member));
+        let offers = !self.is_light_client() && records.iter().any(|Record(update)| has_list(&update.member));
         let sync = sync.or_else(|| offers.then(InstanceSync::default))?;
         Some(InstanceSync { asks: !self.instances.capable.contains(peer), ..sync })
     }
+}
+
+/// Returns `false` if the peer runs 0.2.0 and the member is outbound-only. Such a peer needs the member's record.
+fn replicates_list(peer: &NodeId, member: &Member, links: &Links) -> bool {
+    !member.is_client() || links.can(peer, wire::HUB)
 }

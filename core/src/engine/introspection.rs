@@ -43,7 +43,8 @@ impl<S: State> Engine<S> {
 
     /// Returns the pending suspicions with their deadlines, sorted by member name.
     pub fn suspicions(&self) -> impl Iterator<Item = Suspicion<'_>> {
-        self.membership.detector.suspicions.iter(&self.config.tuning, self.membership.list().active_count())
+        let tuning = self.membership.detector.under_load(&self.config.tuning);
+        self.membership.detector.suspicions.iter(&tuning, self.assumed_probers())
     }
 
     /// Returns the pending probes, sorted by member name.

@@ -101,6 +101,12 @@ impl<S: State> Engine<S> {
 
     pub(super) fn on_link_up(&mut self, id: LinkId, codec: Codec, now: Instant) {
         if let LinkId::Accepted(_) = id {
+            if self.is_outbound_only() {
+                let refusal =
+                    Refusal::new(CloseCode::Misdirected, "this node is outbound-only; join one of its hubs");
+                self.stats.count_closed(refusal.code);
+                return self.outputs.push_back(Output::Close { link: id, refusal });
+            }
             // Beyond the limit, a link is still accepted for long enough to introduce the peer to other
             // members.
             let most = self.total_links_max();
@@ -110,8 +116,9 @@ impl<S: State> Engine<S> {
             self.links.accept(id, now);
         }
         // A leaving node waits for the dialler's `Hello`, because the dialler may be a new process that
-        // replaces it under the same name.
+        // replaces it under the same name. An outbound-only node first checks that the peer can be its hub.
         if self.links.on_up(id, codec, now)
+            && !self.is_outbound_only()
             && (matches!(id, LinkId::Dialed(_)) || self.lifecycle == Lifecycle::Running)
         {
             self.send_hello(id);
@@ -184,6 +191,9 @@ impl<S: State> Engine<S> {
                 }
                 self.ack_waits.reset(peer, now);
                 self.on_peer_lost(peer, expected);
+                if self.is_outbound_only() && code == Some(CloseCode::Busy) {
+                    self.on_full_hub(peer, link.target.as_ref(), reason.clone().into_owned());
+                }
                 if !expected && code.is_some() {
                     self.on_refused(peer, now);
                 }
@@ -193,6 +203,7 @@ impl<S: State> Engine<S> {
                     let pause = self.membership.detector.pause(peer, &self.config.tuning);
                     let pause = if is_absent { pause.min(DIAL_INTERVAL) } else { pause };
                     self.links.back_off(peer, link.used_at + pause);
+                    self.on_failed_dial(peer, now);
                 }
                 self.on_undialled(peer, now.since(link.used_at));
                 self.on_refused(peer, now);
@@ -243,6 +254,15 @@ impl<S: State> Engine<S> {
         if !self.membership.list().is_active(peer) || self.lifecycle != Lifecycle::Running {
             return;
         }
+        if self.is_outbound_only() {
+            return self.membership.detector.on_gone(peer);
+        }
+        if self.membership.list().member(peer).is_some_and(Member::is_outbound_only) {
+            if !expected {
+                self.probe_outbound_only(peer);
+            }
+            return;
+        }
         for other in self.links.peers() {
             self.take_relay(&other);
         }
@@ -272,7 +292,7 @@ impl<S: State> Engine<S> {
     }
 
     pub(super) fn on_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
-        self.links.on_used(id, now);
+        self.links.on_received(id, now);
         if self.keep_frame(id, frame) {
             return;
         }
@@ -306,6 +326,7 @@ impl<S: State> Engine<S> {
             {
                 // Another node has taken over the address.
                 self.membership.redials.remove(peer);
+                self.on_failed_dial(peer, now);
             }
             self.close(id, refusal);
         }

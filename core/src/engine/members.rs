@@ -74,6 +74,7 @@ impl<S: State> Engine<S> {
         if *id != self.config.id && !after.is_client() {
             self.saved_contacts.clear();
         }
+        self.watch_outbound_only(&after);
         let (incarnation, status) = (after.incarnation, after.status);
         let was = before.map(|before| before.status);
         if was != Some(status) || before.is_some_and(|before| before.incarnation != incarnation) {
@@ -139,7 +140,7 @@ impl<S: State> Engine<S> {
         }
         let should_forward = self.merge_member(member.clone());
         if member.status == Status::Alive && self.membership.list().status(&id) == Some(Status::Down) {
-            self.on_disputed_death(&id);
+            self.on_disputed_death(&id, from);
         }
         if corrects {
             self.outbox(from).members.entry(id.clone()).or_insert(Cause::Correction);
@@ -151,18 +152,21 @@ impl<S: State> Engine<S> {
     ///
     /// Only the member can resolve this, by refuting the record, so this node sends it the record or dials
     /// it. Nothing is done while the list is changing, because the refutation is then probably in transit.
-    fn on_disputed_death(&mut self, id: &NodeId) {
+    fn on_disputed_death(&mut self, id: &NodeId, from: &NodeId) {
         if self.lifecycle != Lifecycle::Running || !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
             return;
         }
         if self.links.preferred(id).is_some() {
             self.outbox(id).members.insert(id.clone(), Cause::Correction);
-        } else if !self.links.is_linked(id) {
+            return;
+        }
+        self.verify_through_peer(id, from);
+        if !self.links.is_linked(id) && !self.is_outbound_only() {
             self.dial(Target::Peer(id.clone()), self.now);
         }
     }
 
-    /// Verifies a report that a member is down by probing it. A browser client that is connected elsewhere
+    /// Verifies a report that a member is down by probing it. A client node that is connected elsewhere
     /// cannot be probed, so it is suspected instead, which it can refute.
     fn verify_death(&mut self, update: &Member, from: &NodeId) -> bool {
         // The report at least proves that the member was alive in this incarnation.

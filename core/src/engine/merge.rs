@@ -105,7 +105,7 @@ impl<S: State> Engine<S> {
     /// A known peer that is joining also receives it, because it may have restarted without its data and with
     /// an additional join address.
     pub(super) fn send_origin(&mut self, link: LinkId, peer: &Member, features: u64) {
-        if features & wire::ORIGINS == 0 || self.is_client() || peer.is_client() {
+        if features & wire::ORIGINS == 0 || self.is_light_client() || peer.is_light_client() {
             return;
         }
         let is_known = self.membership.has_known(&peer.id)

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
+//! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
 //! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
 //! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
@@ -26,6 +27,7 @@ mod deadline;
 pub mod event;
 mod exchange;
 mod handshake;
+mod hub;
 mod instances;
 mod introspection;
 mod io;
@@ -34,6 +36,7 @@ mod members;
 mod merge;
 mod name_conflict;
 mod notice;
+mod outbound_only;
 mod readiness;
 mod redial;
 mod rounds;
@@ -43,6 +46,7 @@ mod services;
 mod settings;
 mod stats;
 mod status;
+mod undiallable;
 
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use crate::membership::detector::Suspicion;
@@ -50,6 +54,7 @@ pub use crate::sync::acks::{ACKS_TIMEOUT, AckEvent, AckId};
 pub use crate::sync::first_sync::{ALONE_MIN, SyncState, SyncStatus};
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use deadline::{Due, Watchdog};
+pub use hub::OUTBOUND_PEERS_MAX;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use introspection::{Backlog, PendingProbe};
 pub use io::{Input, LinkFailure, Output};
@@ -116,6 +121,12 @@ pub struct Engine<S: State> {
     instances: InstanceLists,
     broadcast: Broadcast<S>,
     seeds: Seeds,
+    /// Set if this node is outbound-only.
+    uplinks: Option<outbound_only::Uplinks>,
+    hub: hub::Hub,
+    failed_dials: Map<NodeId, undiallable::FailedDials>,
+    /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
+    disputes: Map<NodeId, u64>,
     merges: Merges,
     ack_waits: AckWaits,
     ack_requests: AckRequests,
@@ -192,6 +203,10 @@ impl<S: State> Engine<S> {
             instances: InstanceLists::default(),
             broadcast: Broadcast::new(now),
             seeds: Seeds::default(),
+            uplinks: None,
+            hub: hub::Hub::default(),
+            failed_dials: Map::default(),
+            disputes: Map::default(),
             merges: Merges::default(),
             ack_waits: AckWaits::default(),
             ack_requests: AckRequests::default(),
@@ -305,6 +320,11 @@ impl<S: State> Engine<S> {
     /// Returns `true` if this node has no address and cannot be dialled.
     fn is_client(&self) -> bool {
         self.config.address.is_none()
+    }
+
+    /// Returns `true` if this node is a client node that is not outbound-only, such as a browser tab.
+    fn is_light_client(&self) -> bool {
+        self.is_client() && !self.is_outbound_only()
     }
 
     fn emit_changes(&mut self, changes: Vec<Change>, from: Option<&NodeId>) {

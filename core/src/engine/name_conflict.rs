@@ -8,7 +8,7 @@ use super::Engine;
 use super::send::Outgoing;
 use crate::base::record::Record;
 use crate::id::{LinkId, NodeId};
-use crate::membership::member::Status;
+use crate::membership::member::{Member, Status};
 use crate::state::State;
 use crate::sync::PendingSummary;
 use crate::time::Instant;
@@ -35,10 +35,13 @@ impl<S: State> Engine<S> {
     /// Returns `true` if the handshake must wait because a member has the same name, and probes that member.
     pub(super) fn must_wait(&mut self, link: LinkId, hello: &Hello, bytes: usize) -> bool {
         let member = self.membership.list().member(&hello.node);
+        let is_elsewhere = |member: &Member| match member.address {
+            Some(_) => member.address != hello.address,
+            None => self.links.is_outbound_only(&member.id),
+        };
         let has_name = member.is_some_and(|member| {
             matches!(member.status, Status::Joining | Status::Alive | Status::Suspect)
-                && member.address.is_some()
-                && member.address != hello.address
+                && is_elsewhere(member)
                 && member.generation != hello.generation
         });
         let name = hello.node.clone();

@@ -4,10 +4,12 @@
 //! events are variants of [`Notice`] and have their own queue. They are not part of traces.
 
 use super::Engine;
-use crate::id::NodeId;
+use crate::id::{Address, NodeId};
 use crate::state::State;
 use crate::sync::acks::AckEvent;
 use crate::sync::first_sync::SyncState;
+use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Maximum number of unread notices, not counting acknowledgements. Drivers written for 0.1 never read the queue.
 const NOTICES_MAX: usize = 64;
@@ -35,6 +37,28 @@ pub enum Notice {
     },
     /// A wait for acknowledgements has ended, or needs the driver to query a peer.
     Ack(AckEvent),
+    /// This [outbound-only](Engine::outbound_only) node has gained or lost a hub.
+    #[non_exhaustive]
+    HubsChanged {
+        /// The connected hubs, starting with the relay.
+        hubs: Vec<NodeId>,
+    },
+    /// A member has no room for this outbound-only node.
+    #[non_exhaustive]
+    HubFull {
+        /// The member.
+        hub: NodeId,
+        /// The member's explanation.
+        reason: String,
+    },
+    /// A member has become one of the [undiallable members](Engine::undiallable_members).
+    #[non_exhaustive]
+    Undiallable {
+        /// The member.
+        member: NodeId,
+        /// The address that the member advertises.
+        address: Address,
+    },
 }
 
 impl Notice {

@@ -65,7 +65,7 @@ impl<S: State> Engine<S> {
             is_alone: self.members().active_count() <= 1,
             has_reached_seed: self.has_reached_seed(),
             has_deficit: self.state.has_deficit(),
-            awaits_instances: !self.is_client() && self.instances.is_awaited(self.members()),
+            awaits_instances: !self.is_light_client() && self.instances.is_awaited(self.members()),
             writes: self.state.version().writes,
         }
     }

@@ -29,7 +29,7 @@ impl<S: State> Engine<S> {
 
     /// Dials at most one purged member. Called once per round.
     pub(super) fn redial(&mut self, now: Instant) {
-        let active = self.membership.list().active_count();
+        let active = self.membership.list().prober_count();
         let due = self.membership.redials.take_due(&self.config.tuning, active, &mut self.rng, now);
         let Some(member) = due else { return };
         self.dial(Target::Peer(member.id.clone()), now);

@@ -13,12 +13,17 @@ use crate::wire::Cause;
 use crate::wire::{self, Codec, MessageKind};
 use alloc::vec::Vec;
 
+/// Ratio of the shortest round of an overloaded node to its scheduling delay. An exchange ends in that time.
+const DELAYS_PER_ROUND: u64 = 4;
+
 impl<S: State> Engine<S> {
     pub(super) fn on_round(&mut self, now: Instant) {
         let tuning = self.config.tuning;
         self.stats.rounds += 1;
         self.emit(Event::Round { number: self.stats.rounds });
-        self.next_round = now + self.rng.jitter(tuning.interval_us, tuning.jitter_percent);
+        self.membership.detector.load.on_round();
+        let interval = tuning.interval_us.max(self.overload_delay() * DELAYS_PER_ROUND);
+        self.next_round = now + self.rng.jitter(interval, tuning.jitter_percent);
         self.repairs.on_round(now);
         self.broadcast.on_round(&self.config.id, self.membership.list(), self.stats.rounds, now);
         if self.router().has_old_peer() {
@@ -27,11 +32,14 @@ impl<S: State> Engine<S> {
         self.report_loss(now);
 
         self.sync_random_partners(tuning.fanout);
-        self.probe_suspects();
-        self.probe_one_lost();
-        self.membership.share_absent(now);
-        self.dial_seeds(now);
-        self.redial(now);
+        if !self.is_outbound_only() {
+            self.probe_suspects();
+            self.probe_one_lost();
+            self.membership.share_absent(now);
+            self.dial_seeds(now);
+            self.redial(now);
+        }
+        self.review_failed_dials(now);
         let pace = self.pace();
         if self.broadcast.throttle.is_quiet(pace, now)
             || now >= self.broadcast.throttle.next_dial(pace, self.now)
@@ -47,7 +55,7 @@ impl<S: State> Engine<S> {
         self.send_unknown_message();
     }
 
-    /// Suspects client nodes whose relay is gone, so that they find another relay or are marked as down.
+    /// Suspects light clients whose relay is gone, so that they find another relay or are marked as down.
     ///
     /// The first member of the ring does this for inactive relays. Every node does it for disconnected
     /// clients that name it as their relay.
@@ -58,7 +66,7 @@ impl<S: State> Engine<S> {
         }
         let is_first = members.tree_position(&self.config.id) == Some(0);
         let orphaned = |member: &&Member| {
-            member.is_client()
+            member.is_light_client()
                 && member.status.is_active()
                 && !self.links.is_linked(&member.id)
                 && match &member.relay {
@@ -94,7 +102,7 @@ impl<S: State> Engine<S> {
 
     pub(super) fn sync_random_partners(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
-        let (mut linked, keeps_links) = (self.linked_partners(), strategy.is_eager());
+        let (mut linked, keeps_links) = (self.linked_partners(), strategy.is_eager() || self.is_overloaded());
         // During a partition, links appear to be open until they time out.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
@@ -106,9 +114,15 @@ impl<S: State> Engine<S> {
         ids
     }
 
-    /// Returns the active members that have an established link.
+    /// Returns the active members that have an established link. Outbound-only peers are omitted, because they start their
+    /// own exchanges. An outbound-only node uses only its hubs.
     pub(super) fn linked_partners(&self) -> Vec<NodeId> {
-        self.router().active_peers()
+        if self.is_outbound_only() {
+            return self.hubs().to_vec();
+        }
+        let mut peers = self.router().active_peers();
+        peers.retain(|peer| !self.links.is_outbound_only(peer));
+        peers
     }
 
     pub(super) fn probe_suspects(&mut self) {

@@ -6,6 +6,7 @@ use crate::base::record::Record;
 use crate::config::Mode;
 use crate::engine::event::Event;
 use crate::id::{LinkId, NodeId};
+use crate::membership::Member;
 use crate::state::State;
 use crate::sync::lists::take_records;
 use crate::sync::{Outbox, PendingDelta, PendingSummary};
@@ -106,6 +107,15 @@ impl<S: State> Engine<S> {
         }
         let Some(link) = self.links.preferred(id) else {
             let is_linked = self.links.is_linked(id);
+            if self.membership.list().member(id).is_some_and(Member::is_outbound_only) {
+                // The peer cannot be dialled, but its hubs may complete the probe.
+                self.note_probe(id, true, now);
+                return self.pending.clear(id);
+            }
+            if self.uplinks.is_some() && self.lifecycle == Lifecycle::Running && !outbox.ack_request {
+                // An outbound-only node dials only hubs, acknowledgers and handoff targets.
+                return outbox.clear();
+            }
             if !is_linked && outbox.has_only_member_updates() {
                 // Do not dial only to forward member records. They may be outdated once the link is up, and
                 // the comparison of member lists delivers them anyway.
@@ -135,7 +145,7 @@ impl<S: State> Engine<S> {
                 return self.note_probe(id, true, now);
             }
             let leaving = self.lifecycle != Lifecycle::Running;
-            if !leaving && !self.pending.take_token(purpose, now) {
+            if !leaving && !self.take_token(id, purpose, now) {
                 self.note_probe(id, false, now);
                 if self.pending.block(id, purpose) {
                     self.stats.throttled += 1;
@@ -146,6 +156,13 @@ impl<S: State> Engine<S> {
             self.note_probe(id, true, now);
             self.send_next(link, id, purpose, now);
         }
+    }
+
+    fn take_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {
+        if self.links.is_outbound_only(peer) {
+            return self.pending.take_share(purpose, || self.links.to_outbound_only(), now);
+        }
+        self.pending.take_token(purpose, now)
     }
 
     /// Sends the next message in a peer's outbox.
@@ -222,7 +239,12 @@ impl<S: State> Engine<S> {
         }
         let summary = outbox.take_summary()?;
         let is_round = matches!(summary.cause, Cause::Round | Cause::Silence);
-        let mode = if is_round { self.config.tuning.round_mode() } else { Mode::PushPull };
+        // No peer chooses an outbound-only node in its rounds, so that node needs both directions.
+        let mode = if is_round && !self.is_outbound_only() {
+            self.config.tuning.round_mode()
+        } else {
+            Mode::PushPull
+        };
         let store = summary.store.then(|| self.state.version().hash);
         let members = self.membership.list().hash();
         Some(Outgoing::new(Message::Summary { store, members, mode }, summary.cause))
@@ -267,6 +289,8 @@ impl<S: State> Engine<S> {
         if message.kind() == MessageKind::Summary && self.exchanges_down_records(to) {
             extensions.down_hash = self.membership.list().down_hash();
         }
+        extensions.has_gaps =
+            message.kind() == MessageKind::Announce && self.undiallable_members().next().is_some();
         if self.state.has_deficit() && matches!(message, Message::Delta { delta: Some(_), .. }) {
             extensions.deficit = self.state.deficit();
         }

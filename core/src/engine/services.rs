@@ -103,8 +103,9 @@ impl<S: State> Engine<S> {
     }
 
     /// Replaces this node's tags.
-    pub fn set_tags(&mut self, tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
+    pub fn set_tags(&mut self, mut tags: Tags, now: Instant) -> Result<(), InvalidMetadata> {
         self.tick(now);
+        self.add_hubs_tag(&mut tags)?;
         if self.membership.metadata.set_tags(tags)? {
             self.broadcast_metadata();
         }
@@ -124,7 +125,7 @@ impl<S: State> Engine<S> {
     /// Returns the instances of all listed members as they were registered, sorted by node, service name and
     /// ID. Use [`Instance::held_down`] to account for maintenance and the member's status.
     ///
-    /// A client node sees only the [services in the member records](Member::services).
+    /// A browser client sees only the [services in the member records](Member::services).
     pub fn instances(&self) -> impl Iterator<Item = (&Member, Arc<Instance>)> {
         self.membership.list().iter().flat_map(|member| {
             let mut instances = self.instances.instances(member);

@@ -4,7 +4,7 @@ use super::{Engine, Lifecycle, Stats};
 use crate::id::NodeId;
 use crate::ordered::Set;
 use crate::state::State;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::wire::Report;
 use alloc::collections::BTreeMap;
 
@@ -34,6 +34,17 @@ impl<S: State> Engine<S> {
     /// by `n + 1`.
     pub fn local_health(&self) -> u8 {
         self.membership.detector.health()
+    }
+
+    /// Returns the recent delay of this node's timers if it shows that the node is short of CPU time, and otherwise zero.
+    ///
+    /// An overloaded node extends its timeouts and postpones optional work in proportion to this delay.
+    pub fn overload_delay(&self) -> Duration {
+        self.membership.detector.load.delay()
+    }
+
+    pub(super) fn is_overloaded(&self) -> bool {
+        !self.overload_delay().is_zero()
     }
 
     /// Returns the number of peers whose outbox is not empty.

@@ -60,7 +60,8 @@ impl Membership {
         if is_trusted {
             self.deaths.doubted.remove(&told.id);
         }
-        if ours.is_none_or(|ours| !ours.status.is_active()) || self.own().is_client() {
+        let can_probe = !self.own().is_client() || self.own().hubs().contains(&told.id);
+        if ours.is_none_or(|ours| !ours.status.is_active()) || !can_probe {
             return Verdict::Believe;
         }
         let suspected_for = self.detector.suspicions.lasted(&told.id, told.incarnation, now);

@@ -10,8 +10,9 @@
 //! - **The timeout adapts to each member.** It grows with the member's response time and doubles whenever the
 //!   member refutes a suspicion, similar to TCP's retransmission timeout (RFC 6298).
 //! - **A node accounts for its own health.** A node that receives no responses is probably the slow one, so
-//!   it waits longer (Lifeguard; Dadgar et al. 2018, §4.1).
+//!   it waits longer (Lifeguard; Dadgar et al. 2018, §4.1). So does a node that is overloaded (`load`).
 
+use super::load::Load;
 use super::suspicion::Suspicions;
 use crate::config::Tuning;
 use crate::id::NodeId;
@@ -30,6 +31,10 @@ const TIMEOUT_FACTOR_MAX: u64 = 64;
 
 /// Ratio of the probe timeout to the measured response time.
 const SPARE: u64 = 3;
+
+/// Ratio of an overloaded node's probe period to its scheduling delay. A probe that needs a new link waits for the
+/// scheduler at both ends in each of its five round trips.
+const DELAYS_PER_PROBE: u64 = 16;
 
 /// Maximum number of concurrent indirect probes that a node performs, and maximum number of requesters for
 /// each. Both limits are far above what normally arrives within one probe timeout.
@@ -65,6 +70,8 @@ struct Probe {
     helpers: Option<u8>,
     /// The number of relays that reported no response.
     nacks: u8,
+    /// Whether the probe tests one link of an outbound-only node.
+    is_direct_only: bool,
     /// Whether the probe has timed out. It is kept because a late response still measures the response time.
     failed: bool,
 }
@@ -93,6 +100,7 @@ pub(crate) struct Detector {
     round_trip: Duration,
     /// The recent delay of this node's timers. The node processes responses with the same delay.
     lag: Duration,
+    pub(crate) load: Load,
     /// Probe timeouts of the members that have a longer one than the default.
     probe_timeouts: Map<NodeId, Duration>,
     relays: Map<NodeId, Relay>,
@@ -120,7 +128,15 @@ impl Detector {
             return;
         }
         let again_at = now + self.pause(id, tuning);
-        let probe = Probe { since: now, again_at, held_at: None, helpers: None, nacks: 0, failed: false };
+        let probe = Probe {
+            since: now,
+            again_at,
+            held_at: None,
+            helpers: None,
+            nacks: 0,
+            is_direct_only: false,
+            failed: false,
+        };
         self.pending_probes.insert(id.clone(), probe);
     }
 
@@ -220,6 +236,14 @@ impl Detector {
         }
     }
 
+    /// Records that no indirect probe is possible, so that a failure of the probe says nothing about this node's health.
+    pub(crate) fn skip_indirect_probes(&mut self, id: &NodeId) {
+        if let Some(probe) = self.pending_probes.get_mut(id) {
+            probe.helpers = Some(0);
+            probe.is_direct_only = true;
+        }
+    }
+
     /// Records that a relay received no response either.
     pub(crate) fn on_nack(&mut self, id: &NodeId) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
@@ -253,7 +277,9 @@ impl Detector {
     /// Returns the steps that are due at `now` in a cluster of `active` members.
     pub(crate) fn due(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
-        steps.extend(self.suspicions.take_ended(tuning, active, now).into_iter().map(Step::Down));
+        steps.extend(
+            self.suspicions.take_ended(&self.under_load(tuning), active, now).into_iter().map(Step::Down),
+        );
         let failed = self
             .pending_probes
             .iter()
@@ -266,11 +292,13 @@ impl Detector {
             self.suspects_own_network = true;
             self.worsen(1, tuning);
         } else {
-            for (id, Probe { helpers, nacks, .. }) in failed {
+            for (id, Probe { helpers, nacks, is_direct_only, .. }) in failed {
                 // A relay that sent no negative acknowledgement suggests a fault at this node, so it worsens
                 // the local health score. Having no relay does so too.
                 let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
-                self.worsen(silent, tuning);
+                if !is_direct_only {
+                    self.worsen(silent, tuning);
+                }
                 self.pending_probes.get_mut(&id).expect("the probe is pending").failed = true;
                 steps.push(Step::Suspect(id));
             }
@@ -303,7 +331,7 @@ impl Detector {
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
         let probes = self.pending_probes.values().filter(|probe| !probe.failed).map(|probe| probe.again_at);
         let relays = self.relays.values().map(|relay| relay.nack_at.unwrap_or(relay.until));
-        probes.chain(relays).chain(self.suspicions.deadline(tuning, active)).min()
+        probes.chain(relays).chain(self.suspicions.deadline(&self.under_load(tuning), active)).min()
     }
 
     /// Records that this node's timer fired `late`.
@@ -311,6 +339,7 @@ impl Detector {
     /// A long delay means that the process was paused or its machine is overloaded, so the delay is not
     /// counted against other members.
     pub(crate) fn on_late(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
+        self.load.on_timer(late.min(tuning.probe_us));
         self.lag = late.min(tuning.probe_us).max(self.lag / 8 * 7);
         if late * 2 < tuning.probe_us {
             return;
@@ -352,7 +381,17 @@ impl Detector {
     /// Returns the member's probe timeout, adjusted for the local health.
     fn probe_timeouts(&self, id: &NodeId, tuning: &Tuning) -> Duration {
         let usual = tuning.probe_us.max((self.round_trip + self.lag) * SPARE) * (u64::from(self.health) + 1);
-        self.probe_timeouts.get(id).copied().unwrap_or_default().max(usual)
+        self.probe_timeouts
+            .get(id)
+            .copied()
+            .unwrap_or_default()
+            .max(usual)
+            .max(self.under_load(tuning).probe_us)
+    }
+
+    /// Returns the settings with a probe period that allows for this node's load.
+    pub(crate) fn under_load(&self, tuning: &Tuning) -> Tuning {
+        Tuning { probe_us: tuning.probe_us.max(self.load.delay() * DELAYS_PER_PROBE), ..*tuning }
     }
 
     /// Returns the interval at which a probe of this member is resent.

@@ -13,7 +13,7 @@ use crate::time::{Duration, Instant};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// Time after which a leaving member, or a down member without an address, is marked as left. Much longer
+/// Time after which a leaving member, or a light client that is down, is marked as left. Much longer
 /// than a handoff normally takes.
 const LEAVING_MAX: Duration = Duration::from_secs(10);
 
@@ -87,7 +87,7 @@ impl DeadNodes {
                 Status::Down | Status::Left if inactive_for >= forget => Some(Due::Purge(id.clone())),
                 Status::Leaving => Some(Due::Left(left(record))),
                 // A browser client cannot be dialled, so there is no reason to keep it as down.
-                Status::Down if record.address.is_none() => Some(Due::Left(left(record))),
+                Status::Down if record.is_light_client() => Some(Due::Left(left(record))),
                 _ => None,
             }
         });

@@ -75,7 +75,7 @@ struct List {
     /// The hash of each of the `PARTS_MAX` buckets, computed like `hash`. Empty until the first record
     /// is added.
     part_hashes: Vec<u32>,
-    /// Hash of the records that are down, except those of client nodes.
+    /// Hash of the records that are down, except those of light clients.
     down_hash: u32,
 }
 
@@ -131,6 +131,12 @@ impl Members {
         self.0.in_tree.len() as u32
     }
 
+    /// Returns the number of members that share the work of failure detection, and at least 1. Client nodes do not
+    /// take part in it.
+    pub(crate) fn prober_count(&self) -> u32 {
+        self.tree_count().max(1)
+    }
+
     /// Returns the member at a position on the ring.
     pub fn tree_at(&self, position: u32) -> Option<&Member> {
         let at = *self.0.in_tree.get(position as usize)?;
@@ -156,7 +162,7 @@ impl Members {
         self.0.hash
     }
 
-    /// Returns a hash of the members that are down, ignoring client nodes. It is 0 if there are none.
+    /// Returns a hash of the members that are down, ignoring light clients. It is 0 if there are none.
     pub(crate) fn down_hash(&self) -> u32 {
         self.0.down_hash
     }

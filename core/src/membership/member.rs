@@ -24,6 +24,10 @@ pub const ACCUSERS_MAX: usize = 4;
 /// greater incarnation.
 pub const AHEAD_MAX: u64 = 1 << 43;
 
+/// The reserved tag of an [outbound-only](Member::is_outbound_only) member. Its value lists the member's hubs,
+/// separated by commas.
+pub const OUTBOUND_ONLY_TAG: &str = "rumormill.outbound-only";
+
 /// A member's status.
 ///
 /// At equal incarnations, the variant that is declared later takes precedence: `Suspect` overrides `Alive`,
@@ -131,14 +135,35 @@ impl Member {
         self.address.is_none()
     }
 
+    /// Returns `true` if the member is a complete node that accepts no links. See
+    /// [`Engine::outbound_only`](crate::Engine::outbound_only).
+    pub fn is_outbound_only(&self) -> bool {
+        self.is_client() && self.metadata.tags.contains_key(OUTBOUND_ONLY_TAG)
+    }
+
+    /// Returns `true` for a client node that is not outbound-only, such as a browser tab.
+    pub(crate) fn is_light_client(&self) -> bool {
+        self.is_client() && !self.is_outbound_only()
+    }
+
+    /// Returns the members to which an outbound-only member keeps links.
+    pub fn hubs(&self) -> Vec<NodeId> {
+        match self.metadata.tags.get(OUTBOUND_ONLY_TAG) {
+            Some(names) if self.is_client() => {
+                names.split(',').filter_map(|name| NodeId::new(name).ok()).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Returns `true` if the member is on the ring, that is, if it is active and has an address.
     pub fn is_in_tree(&self) -> bool {
         self.status.is_active() && !self.is_client()
     }
 
-    /// Returns `true` if the member is down and is not a client node, which would soon be marked as left.
+    /// Returns `true` if the member is down and is not a light client, which would soon be marked as left.
     pub(crate) fn is_down_node(&self) -> bool {
-        self.status == Status::Down && !self.is_client()
+        self.status == Status::Down && !self.is_light_client()
     }
 
     /// Returns the merge of two records of the same member. The operation is commutative, associative and

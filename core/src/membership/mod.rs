@@ -13,6 +13,7 @@ pub(crate) mod detector;
 pub mod list;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod member;
+mod load;
 pub mod metadata;
 mod own_metadata;
 mod partners;
@@ -27,7 +28,7 @@ pub(crate) use death_reports::Verdict;
 pub(crate) use inactive::Due;
 pub use instance::{Instance, TaggedAddress, TtlCheck, Weights};
 pub use list::{MemberMap, Members};
-pub use member::{Member, Status};
+pub use member::{Member, OUTBOUND_ONLY_TAG, Status};
 pub use metadata::{Health, InvalidMetadata, Metadata, Service, Tags};
 pub(crate) use refused::{CONFIRMERS, TRY_EVERY};
 pub(crate) use refutation::Claim;
@@ -133,7 +134,7 @@ impl Membership {
             self.note_refused(after);
             self.note(after, now);
         } else if after.status == Status::Suspect {
-            self.detector.suspicions.confirm(&after.id, after.accusers.len());
+            self.detector.suspicions.confirm(&after.id, effective_accusers(after, &self.list));
         }
         Some(news)
     }
@@ -148,7 +149,7 @@ impl Membership {
         let suspicions = &mut self.detector.suspicions;
         if member.status == Status::Suspect {
             suspicions.begin(&member.id, member.incarnation, now);
-            suspicions.confirm(&member.id, member.accusers.len());
+            suspicions.confirm(&member.id, effective_accusers(member, &self.list));
         } else {
             suspicions.end(&member.id);
         }
@@ -181,13 +182,14 @@ impl Membership {
 
     /// Returns the member to purge if the list is full and `record` is new.
     ///
-    /// This is the member that has been gone longest or, if `record` has an address, a client node.
+    /// This is the member that has been gone longest or, unless `record` is one itself, a light client.
     pub(crate) fn eviction_candidate(&self, record: &Member) -> Option<NodeId> {
         if self.list.len() < MEMBERS_MAX || self.list.member(&record.id).is_some() {
             return None;
         }
         let oldest = self.dead.oldest().and_then(|id| self.list.member(id));
-        let is_client = |member: &&Member| member.is_client() && !record.is_client() && member.id != self.id;
+        let is_client =
+            |member: &&Member| member.is_light_client() && !record.is_light_client() && member.id != self.id;
         let gone = oldest.filter(|member| member.status.is_gone());
         gone.or_else(|| self.list.iter().rfind(is_client)).map(|member| member.id.clone())
     }
@@ -196,7 +198,12 @@ impl Membership {
     pub(crate) fn purge(&mut self, id: &NodeId) {
         if let Some(member) = self.list.member(id) {
             self.dead.purge(id, member.incarnation, member.status);
-            self.redials.add(member);
+            if self.own().is_outbound_only() && member.status == Status::Down {
+                // The member cannot dial this node to prove that it is alive, so the hubs' records must suffice.
+                self.dead.revive(id);
+            } else {
+                self.redials.add(member);
+            }
             self.list.forget(id);
             self.forget_absent(id);
         }
@@ -240,6 +247,17 @@ impl Membership {
         let is_past = incarnation >= greeting.incarnation;
         is_past.then(|| Member { incarnation, status: Status::Down, ..greeting.clone() })
     }
+}
+
+/// Returns the number of accusers that determines the timeout of a suspicion. Only its hubs can reach an
+/// outbound-only member, so their agreement is a full confirmation.
+fn effective_accusers(suspect: &Member, members: &Members) -> usize {
+    let mut hubs = suspect.hubs();
+    hubs.retain(|hub| members.is_active(hub));
+    if !hubs.is_empty() && hubs.iter().all(|hub| suspect.accusers.contains(hub)) {
+        return member::ACCUSERS_MAX;
+    }
+    suspect.accusers.len()
 }
 
 #[cfg(test)]

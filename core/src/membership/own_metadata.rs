@@ -23,7 +23,7 @@ pub(crate) struct OwnMetadata {
     expiries: Map<String, Instant>,
     /// When each instance whose health is down is deregistered, if its check requests that.
     removals: Map<String, Instant>,
-    /// Whether this node may publish an instance list. A client node is limited to its member record.
+    /// Whether this node may publish an instance list. A light client is limited to its member record.
     may_list: bool,
     /// Whether this node publishes an instance list. Once it does, it continues until it restarts.
     is_listed: bool,
@@ -32,6 +32,15 @@ pub(crate) struct OwnMetadata {
 impl OwnMetadata {
     pub(crate) fn new(may_list: bool) -> Self {
         Self { may_list, ..Self::default() }
+    }
+
+    /// Lifts the limits of a light client.
+    pub(crate) fn allow_list(&mut self) {
+        self.may_list = true;
+    }
+
+    pub(crate) fn tags(&self) -> &Tags {
+        &self.tags
     }
 
     pub(crate) fn instances(&self) -> &Instances {

@@ -54,7 +54,7 @@ impl Membership {
         // If many members are suspected, others may have failed unnoticed, because all peers that were
         // connected to them failed too.
         let suspects = self.detector.suspicions.suspects().count() as u64;
-        let active = u64::from(members.active_count());
+        let active = u64::from(members.prober_count());
         let mut partners = Vec::new();
         for _ in 0..if keeps_links && !linked.is_empty() { count } else { 0 } {
             if rng.below(DRAWN_FROM_ALL) > 0
@@ -89,7 +89,7 @@ impl Membership {
         let lost = self.list().iter().filter(|member| member.status == wanted && !member.is_client());
         let lost: Vec<&NodeId> = lost.map(|member| &member.id).collect();
         let pick = rng.below(lost.len() as u64) as usize;
-        let is_due = rng.below(u64::from(self.list().active_count())) < lost.len() as u64 * LOST_PROBERS;
+        let is_due = rng.below(u64::from(self.list().prober_count())) < lost.len() as u64 * LOST_PROBERS;
         lost.get(pick).filter(|_| is_due).map(|id| (*id).clone())
     }
 
@@ -106,7 +106,7 @@ impl Membership {
         };
         let suspects: Vec<&NodeId> = self.list().iter().filter(doubted).map(|member| &member.id).collect();
         // This node's share of the probes that the whole cluster should send.
-        let active = u64::from(self.list().active_count());
+        let active = u64::from(self.list().prober_count());
         let share = suspects.len() as u64 * PROBERS_PER_SUSPECT + rng.below(active);
         let count = (share / active).min(SUSPECTS_PROBED_MAX) as u32;
         let drawn = rng.sample(suspects.len() as u32, count);

@@ -81,10 +81,15 @@ impl Suspicions {
     }
 
     /// Returns the pending suspicions with their current deadlines.
-    pub(crate) fn iter<'a>(&'a self, tuning: &'a Tuning, active: u32) -> impl Iterator<Item = Suspicion<'a>> {
+    pub(crate) fn iter<'a>(
+        &'a self,
+        tuning: &Tuning,
+        active: u32,
+    ) -> impl Iterator<Item = Suspicion<'a>> + use<'a> {
+        let tuning = *tuning;
         self.known.iter().map(move |(id, known)| Suspicion {
             id,
-            ends_at: known.since + lasts(tuning, active, known.confirmations),
+            ends_at: known.since + lasts(&tuning, active, known.confirmations),
             confirmations: known.confirmations as u32,
         })
     }

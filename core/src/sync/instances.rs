@@ -173,9 +173,16 @@ impl InstanceLists {
     }
 
     /// Returns the versions that a starting peer must reach, including those that this node still awaits.
-    pub(crate) fn targets_for(&self, peer: &NodeId, members: &Members) -> Vec<ListVersion> {
+    pub(crate) fn targets_for(
+        &self,
+        peer: &NodeId,
+        supports_outbound_only: bool,
+        members: &Members,
+    ) -> Vec<ListVersion> {
         let offers = |member: &&Member| has_list(member) || !member.services().is_empty();
-        let known = members.iter().filter(|member| member.is_in_tree()).filter(offers);
+        let known = members.iter().filter(|member| member.status.is_active()).filter(offers);
+        let known = known
+            .filter(|member| !member.is_client() || (supports_outbound_only && member.is_outbound_only()));
         let known = known.map(|member| (&member.id, (member.generation, member.metadata.version)));
         let awaited = self.targets.iter().map(|(node, target)| (node, *target));
         let all = known.chain(awaited).filter(|(node, _)| *node != peer).take(MEMBERS_MAX);
@@ -227,5 +234,5 @@ impl InstanceLists {
 pub(crate) fn has_list(member: &Member) -> bool {
     is_listed(member.metadata.version)
         && member.metadata.generation == member.generation
-        && !member.is_client()
+        && !member.is_light_client()
 }

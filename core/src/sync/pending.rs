@@ -22,6 +22,8 @@ pub(crate) struct Pending<S: State> {
     /// Peers that are waiting for a token, in one FIFO queue for each purpose.
     waiting: [VecDeque<NodeId>; 2],
     limiter: Limiter,
+    /// For each purpose, the number of messages that the last shared token still pays for.
+    shares: [u32; 2],
 }
 
 impl<S: State> Pending<S> {
@@ -31,6 +33,7 @@ impl<S: State> Pending<S> {
             changed: Set::new(),
             waiting: Default::default(),
             limiter: Limiter::new(config, now),
+            shares: [0; 2],
         }
     }
 
@@ -117,6 +120,20 @@ impl<S: State> Pending<S> {
         self.limiter.take(purpose, now)
     }
 
+    /// Like `take_token`, but one token pays for as many messages as `peers` returns. A hub could otherwise not send a
+    /// single write to hundreds of outbound-only peers within its limit.
+    pub(crate) fn take_share(&mut self, purpose: Purpose, peers: impl FnOnce() -> u32, now: Instant) -> bool {
+        let shares = &mut self.shares[queue(purpose)];
+        if *shares == 0 {
+            if !self.limiter.take(purpose, now) {
+                return false;
+            }
+            *shares = peers().max(1);
+        }
+        *shares -= 1;
+        true
+    }
+
     /// Queues `peer` to wait for a token. Returns `false` if it has no outbox, or is already waiting for the
     /// same purpose.
     pub(crate) fn block(&mut self, peer: &NodeId, purpose: Purpose) -> bool {
@@ -146,6 +163,7 @@ impl<S: State> Pending<S> {
     /// Replaces the rate limiter and unblocks all waiting peers.
     pub(crate) fn limit(&mut self, config: LimiterConfig, now: Instant) {
         self.limiter = Limiter::new(config, now);
+        self.shares = [0; 2];
         self.unblock();
     }
 

@@ -10,7 +10,7 @@ use crate::id::{Address, Incarnation, LinkId, NodeId};
 use crate::ordered::{Map, Set};
 use crate::sort::{sort, sort_by};
 use crate::time::{Duration, Instant};
-use crate::wire::{CloseCode, Codec, Refusal};
+use crate::wire::{self, CloseCode, Codec, Refusal};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -63,6 +63,8 @@ pub(crate) struct Link {
     pub(crate) target: Option<Target>,
     /// When gossip was last sent or received.
     pub(crate) used_at: Instant,
+    /// When a frame was last received.
+    pub(crate) received_at: Instant,
     /// The sizes of the frames that the driver has not yet reported as written.
     unsent: VecDeque<u32>,
     /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
@@ -134,9 +136,25 @@ impl Links {
         self.table.values().filter(|link| link.guest.is_some()).count() as u32
     }
 
-    /// Returns the number of links, excluding those to browser clients.
+    /// Returns the number of links to outbound-only peers, which have a separate limit.
+    pub(crate) fn to_outbound_only(&self) -> u32 {
+        self.table.values().filter(|link| link.features & wire::OUTBOUND_ONLY != 0).count() as u32
+    }
+
+    /// Returns `true` if the peer is connected and outbound-only.
+    pub(crate) fn is_outbound_only(&self, peer: &NodeId) -> bool {
+        self.can(peer, wire::OUTBOUND_ONLY)
+    }
+
+    /// Returns how long a connected peer has sent nothing.
+    pub(crate) fn silence(&self, peer: &NodeId, now: Instant) -> Option<Duration> {
+        let link = self.table.get(&self.preferred(peer)?)?;
+        Some(now.since(link.received_at))
+    }
+
+    /// Returns the number of links that count towards `links_max`.
     pub(crate) fn to_nodes(&self) -> u32 {
-        self.len() - self.to_browser_clients()
+        self.len() - self.to_browser_clients() - self.to_outbound_only()
     }
 
     /// Returns the number of links that this node has dialled.
@@ -202,6 +220,7 @@ impl Links {
                 state,
                 target,
                 used_at: now,
+                received_at: now,
                 unsent,
                 guest: None,
                 has_sent_hello: false,
@@ -244,6 +263,14 @@ impl Links {
     pub(crate) fn on_used(&mut self, id: LinkId, now: Instant) {
         if let Some(link) = self.table.get_mut(&id) {
             link.used_at = now;
+        }
+    }
+
+    /// Records that a frame was received, which also resets the idle timer.
+    pub(crate) fn on_received(&mut self, id: LinkId, now: Instant) {
+        if let Some(link) = self.table.get_mut(&id) {
+            link.used_at = now;
+            link.received_at = now;
         }
     }
 
@@ -419,7 +446,9 @@ impl Links {
         let quiet = self.table.iter().filter(|(_, link)| now.since(link.used_at) >= EVICTABLE_AFTER);
         let candidates = quiet.filter_map(|(id, link)| match &link.state {
             LinkState::Greeting => Some((CloseCode::Busy, link.used_at, *id)),
-            LinkState::Established { peer, .. } if !is_neighbour(peer) => {
+            LinkState::Established { peer, .. }
+                if link.features & wire::OUTBOUND_ONLY == 0 && !is_neighbour(peer) =>
+            {
                 Some((CloseCode::Idle, link.used_at, *id))
             }
             _ => None,

@@ -52,6 +52,13 @@ impl Seeds {
         }
     }
 
+    /// Schedules the next attempt for `until`.
+    pub(crate) fn postpone(&mut self, address: &Address, until: Instant) {
+        if let Some(seed) = self.seed(address) {
+            seed.retry_at = until;
+        }
+    }
+
     /// Records that a node of this cluster responded at the address.
     pub(crate) fn on_found(&mut self, address: &Address, node: &NodeId) {
         if let Some(seed) = self.seed(address) {

@@ -57,6 +57,12 @@ pub(crate) const DEPENDENCIES: u64 = 512;
 /// Feature bit in a [`Hello`]: the sender sets `Extensions::down_hash`, and understands [`DownRecords`].
 pub(crate) const DOWN_RECORDS: u64 = 1_024;
 
+/// Feature bit in a [`Hello`]: the sender supports outbound-only members, and replicates their instance lists.
+pub(crate) const HUB: u64 = 2_048;
+
+/// Feature bit in a [`Hello`]: the sender is an outbound-only node.
+pub(crate) const OUTBOUND_ONLY: u64 = 4_096;
+
 /// Maximum number of writers in a [`DependencyRequest`]. It exceeds the fifty thousand node starts for which
 /// [`FRAME_BYTES_MAX`] leaves room.
 const DEPENDENCIES_MAX: usize = 1 << 16;
@@ -161,6 +167,9 @@ pub(crate) struct Extensions {
     /// Set on a `Members` message that responds to a differing `down_hash`, or corrects such a response.
     #[serde(default)]
     pub(crate) down_records: Option<DownRecords>,
+    /// Whether the sender cannot dial some live members. Set on `Announce` messages. See `engine::undiallable`.
+    #[serde(default)]
+    pub(crate) has_gaps: bool,
 }
 
 /// Marks member records that must neither replace an active member's record nor be forwarded. See

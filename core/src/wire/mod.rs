@@ -16,8 +16,8 @@ pub use codec::{decode_frame, decode_hello, encode, encode_hello};
 pub(crate) use codec::{decode_with, encode_with, preview, preview_unknown};
 pub(crate) use instances::{InstanceSync, ListVersion};
 pub(crate) use message::{
-    ACKS, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords, Extensions, INSTANCES, MergeReport,
-    NOTES, ORIGIN_MAX, ORIGINS, Origin, Prefix, SyncFlag,
+    ACKS, DEPENDENCIES, DOWN_RECORDS, DependencyRequest, DownRecords, Extensions, HUB, INSTANCES,
+    MergeReport, NOTES, ORIGIN_MAX, ORIGINS, OUTBOUND_ONLY, Origin, Prefix, SyncFlag,
 };
 pub use message::{Cause, FRAME_BYTES_MAX, MessageKind, Report, VERSION, VERSION_OLDEST};
 #[cfg_attr(not(semver_checks), doc(hidden))]

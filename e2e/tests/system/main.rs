@@ -5,6 +5,7 @@
 
 mod full_disk;
 mod names;
+mod nat;
 mod processes;
 mod recipes;
 mod tutorial;
@@ -44,6 +45,12 @@ const NETWORK: Requirement = Requirement {
     description: "`ip` and permission to create a network namespace",
     probe: "unshare --map-root-user --mount --net ip link set lo up",
 };
+const NAT: Requirement = Requirement {
+    description: "`ip`, `nft` and permission to configure NAT in a network namespace",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; ip link add b type bridge; ip link add c type veth; \
+            nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
+};
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
     probe: "unshare --map-root-user --pid --fork --mount-proc true",
@@ -63,6 +70,8 @@ fn main() -> ExitCode {
         MOUNTS: full_disk::sigterm_exits_with_1_only_if_changes_remain_unsaved,
         NETWORK: names::node_joins_by_name_despite_unresponsive_name_server,
         NETWORK: names::dns_reply_comes_from_the_queried_address,
+        NAT: nat::recipe_connects_three_sites_through_two_hubs,
+        NAT: nat::site_with_private_addresses_survives_the_loss_of_its_uplink,
         MOUNTS: processes::error_for_a_mounted_output_file_names_a_remedy_that_works,
         PIDS: processes::node_as_pid_1_reaps_orphans_and_handles_signals,
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,

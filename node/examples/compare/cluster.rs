@@ -180,7 +180,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn log(&self, node: usize) -> PathBuf {
+    pub(crate) fn log(&self, node: usize) -> PathBuf {
         self.directory.join(format!("n{node}.log"))
     }
 

@@ -1,12 +1,13 @@
 //! Benchmarks three-node clusters of Rumormill, etcd and Consul with the same load, and prints the results as
 //! Markdown. `cargo xtask bench servers` runs it.
 //!
-//! Usage: `compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER]`, where `RUMORMILL` is the path of the binary to measure. etcd
+//! Usage: `compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER | --form NODES | --hubs NODES]`, where `RUMORMILL` is the path of the binary to measure. etcd
 //! and Consul are taken from `PATH`. All clusters listen only on loopback. `--history` compares Rumormill with and
 //! without its history instead. `--memory` and `--stalls` measure the cost of large reads, and `--reads` compares the read
-//! throughput with that of the binary `OTHER`.
+//! throughput with that of the binary `OTHER`. `--form` and `--hubs` start many processes together.
 
 mod cluster;
+mod formation;
 mod load;
 mod memory;
 mod reader;
@@ -55,8 +56,17 @@ async fn main() -> Result<()> {
         [program, flag, other] if flag == "--reads" => {
             return read_rates(Path::new(program), Path::new(other)).await;
         }
+        [program, flag, nodes] if flag == "--form" || flag == "--hubs" => {
+            let layout = if flag == "--hubs" { formation::Layout::TwoHubs } else { formation::Layout::Flat };
+            return formation::run(
+                Path::new(program),
+                nodes.parse().context("invalid number of nodes")?,
+                layout,
+            )
+            .await;
+        }
         _ => anyhow::bail!(
-            "usage: compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER]"
+            "usage: compare RUMORMILL [--quick | --history | --memory | --stalls | --reads OTHER | --form NODES | --hubs NODES]"
         ),
     };
     let (rounds, seconds, keys) = if is_quick { (1, 2, 100_000) } else { (3, 5, 1_000_000) };

@@ -129,7 +129,7 @@ fn services(current: &Program, node: &Node) -> anyhow::Result<Vec<Value>> {
 }
 
 /// Returns the name and the port of each service.
-fn ports(current: &Program, node: &Node) -> anyhow::Result<Vec<(String, u64)>> {
+pub(crate) fn ports(current: &Program, node: &Node) -> anyhow::Result<Vec<(String, u64)>> {
     let port = |service: &Value| Some((service["name"].as_str()?.to_owned(), service["port"].as_u64()?));
     services(current, node)?.iter().map(port).collect::<Option<_>>().context("a service has no port")
 }

@@ -8,6 +8,7 @@ mod acks;
 mod commands;
 mod instances;
 mod nodes;
+mod outbound_only;
 mod tokens;
 mod updates;
 
@@ -45,6 +46,9 @@ fn try_all(released: &Program, current: &Program) -> anyhow::Result<()> {
     })?;
     check("registered checks in a mixed cluster", || {
         instances::released_nodes_show_combined_health(released, current)
+    })?;
+    check("an outbound-only node in a mixed cluster", || {
+        outbound_only::released_node_follows_it(released, current)
     })?;
     check("new tokens on a released node", || tokens::released_node_enforces_claims(released, current))?;
     check("current node with released data", || updates::open_stored_data(released, current))?;

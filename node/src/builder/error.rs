@@ -67,4 +67,10 @@ pub enum StartError {
     /// A tuning value is out of range, or the cluster name is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
+    /// The node is outbound-only, but has an advertised address.
+    #[error("an outbound-only node cannot advertise an address")]
+    OutboundOnlyAdvertises,
+    /// The node is outbound-only, but has neither a seed nor a saved peer address.
+    #[error("an outbound-only node needs the address of a hub")]
+    NoHub,
 }

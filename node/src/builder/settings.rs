@@ -68,6 +68,8 @@ pub struct NodeBuilder {
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<String>,
     pub(super) require_seed: bool,
+    pub(super) outbound_only: bool,
+    pub(super) outbound_peers_max: Option<u32>,
     pub(super) tags: Tags,
     pub(super) zone_tag: Option<String>,
     pub(super) crash_detection: CrashDetection,
@@ -190,6 +192,23 @@ impl NodeBuilder {
     #[must_use]
     pub fn require_seed(mut self, is_required: bool) -> Self {
         self.require_seed = is_required;
+        self
+    }
+
+    /// Sets whether the node is outbound-only, so that it needs no open port and can run behind NAT.
+    ///
+    /// Such a node advertises no address, and keeps links to two members that it can dial, its *hubs*. It has the whole
+    /// store, but is never an owner or an acknowledger. Its service instances need explicit addresses.
+    #[must_use]
+    pub fn outbound_only(mut self, is_outbound_only: bool) -> Self {
+        self.outbound_only = is_outbound_only;
+        self
+    }
+
+    /// Sets the number of [outbound-only](Self::outbound_only) nodes for which this node can be a hub. Defaults to 512.
+    #[must_use]
+    pub fn outbound_peers_max(mut self, peers: u32) -> Self {
+        self.outbound_peers_max = Some(peers);
         self
     }
 

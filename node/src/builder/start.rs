@@ -29,6 +29,7 @@ use crate::services::{self, limits};
 use crate::trust::{Certificate, CertificateError, Proofs, recall_revoked};
 use prometheus::Registry;
 use rumormill_api::Protection;
+use rumormill_core::engine::OUTBOUND_PEERS_MAX;
 use rumormill_core::store::Limits;
 use rumormill_core::{Address, Engine, EngineConfig, Generation, NodeId, Store, TraceEvent, Writer};
 use rumormill_disk::{Disk, Folder, OpenError, Opened};
@@ -90,8 +91,9 @@ impl NodeBuilder {
             .map_err(|source| StartError::Listen { listen: listen.to_owned(), source });
         let (local, listener) = listener?;
         let address = match advertise {
+            Some(_) if self.outbound_only => return Err(StartError::OutboundOnlyAdvertises),
             Some(address) => address,
-            None if local.ip().is_unspecified() || is_link_local(local.ip()) => {
+            None if !self.outbound_only && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
                 return Err(StartError::Advertise(local));
             }
             None => {
@@ -113,7 +115,9 @@ impl NodeBuilder {
         let generation = Generation(clock.start_ms());
         let look_up = self.look_up.unwrap_or(discovery::look_up);
         let (join, names) = discovery::begin(join, look_up).await;
-        check_reach(&address, &join)?;
+        if !self.outbound_only {
+            check_reach(&address, &join)?;
+        }
         let traces_always =
             tracing::enabled!(target: crate::observability::log::TARGET, tracing::Level::DEBUG);
         let cluster = self.cluster.as_deref().unwrap_or(DEFAULT_CLUSTER);
@@ -149,6 +153,8 @@ impl NodeBuilder {
         };
         if !(config.join.is_empty() && names.is_empty() && contacts.iter().all(|known| *known == address)) {
             store.doubt_ends(clock.now());
+        } else if self.outbound_only {
+            return Err(StartError::NoHub);
         }
         // The seed must be unpredictable: an attacker who could predict the node's choices could starve a
         // peer.
@@ -158,7 +164,9 @@ impl NodeBuilder {
         }
         let bytes_max = self.store_bytes_max.unwrap_or(STORE_BYTES_MAX);
         let capacity = Capacity::new(bytes_max, self.store_memory_max, &mut store);
-        let mut engine = Engine::new(config, store, seed, clock.now())?;
+        let create_engine = if self.outbound_only { Engine::outbound_only } else { Engine::new };
+        let mut engine = create_engine(config, store, seed, clock.now())?;
+        engine.set_outbound_peers_max(self.outbound_peers_max.unwrap_or(OUTBOUND_PEERS_MAX));
         engine.set_tags(self.tags, clock.now())?;
         let zone_tag = self.zone_tag.unwrap_or_else(|| DEFAULT_ZONE_TAG.into());
         engine.set_zone_tag(&zone_tag);

@@ -190,8 +190,8 @@ fn member(context: &Context, node: &Node<'_>) -> Value {
     };
     json!({
         "Name": node.member().id,
-        "Addr": node.address().host(),
-        "Port": port(node.address()),
+        "Addr": node.address().map_or("", Address::host),
+        "Port": node.address().map_or(0, port),
         "Tags": tags,
         "Status": status,
     })

@@ -33,7 +33,8 @@ pub(super) struct Cluster<'a> {
 pub(super) struct Node<'a> {
     context: &'a Context,
     member: &'a MemberView,
-    address: Address,
+    /// `None` for an outbound-only node.
+    address: Option<Address>,
     results: &'a [CheckResult],
 }
 
@@ -113,17 +114,22 @@ impl<'a> Cluster<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// Returns `None` for a browser client, which has no address.
+    /// Returns `None` for a browser client.
     pub(super) fn new(context: &'a Context, member: &'a MemberView) -> Option<Self> {
-        Some(Self { context, member, address: Address::new(member.address.as_deref()?).ok()?, results: &[] })
+        let address = match &member.address {
+            Some(url) => Some(Address::new(url).ok()?),
+            None if member.is_outbound_only() => None,
+            None => return None,
+        };
+        Some(Self { context, member, address, results: &[] })
     }
 
     pub(super) fn member(&self) -> &'a MemberView {
         self.member
     }
 
-    pub(super) fn address(&self) -> &Address {
-        &self.address
+    pub(super) fn address(&self) -> Option<&Address> {
+        self.address.as_ref()
     }
 
     /// Returns a UUID that is derived from the names of the cluster and the node (RFC 9562, version 8).
@@ -134,7 +140,7 @@ impl<'a> Node<'a> {
     }
 
     pub(super) fn json(&self) -> Value {
-        let host = self.address.host();
+        let host = self.address().map_or("", Address::host);
         let node = json!({
             "ID": self.id(),
             "Node": self.member.id,

@@ -97,6 +97,23 @@ fn render(
         "Lifeguard local health score. 0 is healthy; higher values lengthen this node's probe timeouts.",
         engine.local_health().into(),
     )?;
+    page.gauge(
+        "overloaded",
+        "1 while this node's timers are late by 20 ms or more, otherwise 0.",
+        (!engine.overload_delay().is_zero()).into(),
+    )?;
+    page.gauge(
+        "undiallable_members",
+        "Members that are alive, but that this node cannot dial.",
+        engine.undiallable_members().count() as u64,
+    )?;
+    page.gauge(
+        "outbound_peers",
+        "Outbound-only nodes that are linked to this node.",
+        engine.outbound_peer_count().into(),
+    )?;
+    let hubs = engine.members().member(engine.id()).map_or(0, |own| own.hubs().len());
+    page.gauge("hubs", "Hubs to which this node is linked; 0 unless it is outbound-only.", hubs as u64)?;
     page.gauge("pending_peers", "Peers with queued messages.", engine.pending_peers().into())?;
     if let Some(tokens) = engine.tokens(driver.now()) {
         page.gauge(

@@ -67,7 +67,9 @@ impl Incidents {
             Event::Member { id, status, was, .. } => {
                 self.last_inactive = (!status.is_active()).then(|| id.clone());
                 // Closing or reloading a browser client's tab is routine.
-                if members.member(id).is_some_and(|it| it.is_client() && it.services().is_empty()) {
+                if members.member(id).is_some_and(|member| {
+                    member.is_client() && !member.is_outbound_only() && member.services().is_empty()
+                }) {
                     return;
                 }
                 let status = if *status == Status::Leaving { Status::Left } else { *status };

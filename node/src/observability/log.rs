@@ -66,6 +66,28 @@ pub(crate) fn notice(node: &NodeId, notice: &Notice) {
             "two clusters that both had data are being merged, and keys that exist in both may be overwritten; \
              if this is unintended, check the join addresses of `via` and `peer`, and restore from a backup"
         ),
+        Notice::HubsChanged { hubs, .. } if hubs.is_empty() => warn!(
+            target: TARGET,
+            %node, "this outbound-only node has no hub; it keeps its writes until it reaches one"
+        ),
+        Notice::HubsChanged { hubs, .. } => {
+            let names: Vec<&str> = hubs.iter().map(NodeId::as_str).collect();
+            info!(target: TARGET, %node, hubs = names.join(","), "this node's hubs changed");
+        }
+        Notice::HubFull { hub, reason, .. }
+            if is_new("full hub", format_args!("{node} {hub}"), Duration::ZERO) =>
+        {
+            warn!(
+                target: TARGET,
+                %node, %hub, reason, "a member has no room for this node; raise outbound_peers_max there, or add a hub"
+            )
+        }
+        Notice::Undiallable { member, address, .. } if is_new("undiallable", node, Duration::ZERO) => warn!(
+            target: TARGET,
+            %node, %member, %address,
+            "a member is alive but cannot be dialled, so writes take longer to reach it; if it is behind NAT, run it \
+             with --outbound-only, and otherwise check its --advertise address and the firewall"
+        ),
         _ => debug!(target: TARGET, %node, ?notice, "engine notice"),
     }
 }

@@ -1,6 +1,7 @@
 //! Records a node's activity for watchers, dashboards, metrics and the log.
 
 pub mod events;
+pub(crate) mod floods;
 pub(crate) mod incidents;
 pub(crate) mod log;
 pub(crate) mod minutes;

@@ -9,6 +9,7 @@ use super::clock::{self, Clock, PeerClocks};
 use crate::history::recorder::History;
 use crate::net::faults::Faults;
 use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
+use crate::observability::floods::Floods;
 use crate::observability::log;
 use crate::services::registry::Registry;
 use crate::trust::{Credential, Proofs};
@@ -202,6 +203,7 @@ pub(crate) struct Driver<S: State, L> {
     /// Called whenever the engine's outputs have been performed.
     pub(crate) after_outputs: fn(&mut Self),
     watchdog: Watchdog,
+    floods: Floods,
     faults: Option<Faults>,
     links: HashMap<LinkId, LinkHandle>,
     accepted: u64,
@@ -262,6 +264,7 @@ where
             acks: AckReceivers::default(),
             after_outputs: |_| {},
             watchdog: Watchdog::default(),
+            floods: Floods::default(),
             faults,
             links: HashMap::new(),
             accepted: 0,
@@ -321,6 +324,7 @@ where
             }
             while self.tasks.try_join_next().is_some() {}
         }
+        self.floods.summarise(self.engine.id());
         self.end(ExitReason::ShutDown);
         self.close_all().await;
     }
@@ -472,9 +476,14 @@ where
                 Output::Send { link, frame } => self.send(link, frame),
                 Output::Close { link, refusal } => self.close(link, refusal),
                 Output::Event(event) => {
-                    log::event(self.engine.id(), &event);
-                    self.note_end(&event);
                     let now = self.now();
+                    let node = self.engine.id();
+                    if self.floods.absorbs(node, &event, now) {
+                        debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
+                    } else {
+                        log::event(node, &event);
+                    }
+                    self.note_end(&event);
                     self.listener.on_event(event, &self.engine, now);
                 }
             }

@@ -9,7 +9,7 @@
 //! [`Property::Convergence`].
 
 use super::{Checker, Property, View};
-use crate::scenario::{Act, Network, Scenario};
+use crate::scenario::{Act, Condition, ExtendedScenario, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, Instant, LimiterConfig, MessageKind, NodeId, State, Status, Strategy};
@@ -42,10 +42,12 @@ pub(super) struct Broadcast {
 }
 
 impl Broadcast {
-    pub(super) fn new(scenario: &Scenario) -> Self {
-        let Scenario { tuning, network, nodes, .. } = *scenario;
+    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+        let Scenario { tuning, network, nodes, .. } = scenario.base;
+        let mut conditions = scenario.conditions.iter().map(|timed| &timed.condition);
         Self {
             applies: tuning.strategy == Strategy::Hybrid
+                && conditions.all(|condition| matches!(condition, Condition::OutboundOnly { .. }))
                 && [LimiterConfig::Unlimited, LimiterConfig::default()].contains(&tuning.limiter)
                 && network == Network { latency: network.latency, ..Network::default() },
             nodes,
@@ -159,6 +161,10 @@ impl Checker for Broadcast {
         let Some(write) = view.sim.latest() else { return Ok(()) };
         let most = self.hops_max(view.sim.iter().filter(|node| node.paused).count() as u32);
         for node in view.sim.iter().filter(|node| !node.paused) {
+            // A hub adds a hop for an outbound-only writer, and one for an outbound-only reader.
+            let most = most
+                + u32::from(view.sim.is_outbound_only(write.node))
+                + u32::from(view.sim.is_outbound_only(node.index));
             let outcome = match hops.get(node.id) {
                 Some(hops) if *hops <= most => continue,
                 Some(hops) => format!("took {hops} hops to reach {}; the limit is {most}", node.id),

@@ -25,6 +25,8 @@ pub(super) struct FalsePositives {
     /// accepted that status from a peer without probing, so it does not count as the node's own false
     /// positive.
     heard: BTreeSet<(NodeId, NodeId)>,
+    /// The nodes that have stopped, once for each time.
+    stops: Vec<NodeId>,
 }
 
 impl FalsePositives {
@@ -66,7 +68,10 @@ impl Checker for FalsePositives {
                 self.up.insert(node.clone(), (*generation, record.at));
                 self.heard.retain(|(by, _)| by != node);
             }
-            TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => drop(self.up.remove(node)),
+            TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => {
+                self.up.remove(node);
+                self.stops.push(node.clone());
+            }
             // A node that marks itself as left is shutting down, so it no longer counts as running.
             TraceEvent::Node(Event::Member { id, status: Status::Left, .. }) if id == node => {
                 self.up.remove(node);
@@ -111,6 +116,13 @@ impl Checker for FalsePositives {
                     held.push((other.id.clone(), node.id.clone()));
                 }
             }
+        }
+        // An outbound-only node depends on its hubs, and is only required to survive the loss of one of them.
+        let is_outbound_only =
+            |id: &NodeId| view.sim.index_of(id).is_some_and(|node| view.sim.is_outbound_only(node));
+        let lost_hubs = self.stops.iter().filter(|id| !is_outbound_only(id)).count();
+        if lost_hubs > 1 || !self.cut_at.is_empty() {
+            held.retain(|(id, by)| !is_outbound_only(id) && !is_outbound_only(by));
         }
         let Some((id, by)) = held.first() else { return Ok(()) };
         Err(format!("{id} was always running and reachable, but {by} marked it as down"))

@@ -3,7 +3,7 @@
 
 use super::bounds::{Bounds, suspicion_longest};
 use crate::latency::Latency;
-use crate::scenario::{Act, Network, Scenario};
+use crate::scenario::{Act, Condition, Network, Scenario, TimedCondition};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, Instant, LimiterConfig, Tuning};
@@ -187,6 +187,14 @@ impl FaultHistory {
         }
     }
 
+    /// Records a scheduled condition at the start of the run.
+    pub(crate) fn expect_condition(&mut self, timed: &TimedCondition) {
+        self.wait_for(Instant::ZERO + timed.at_us);
+        self.faultless = false;
+        self.only_cuts &= matches!(timed.condition, Condition::OutboundOnly { .. });
+        self.is_timing_unpredictable |= matches!(timed.condition, Condition::SharedCpu { .. });
+    }
+
     /// Treats the cluster as disturbed until `at`, so that the convergence deadlines start no earlier.
     pub(crate) fn wait_for(&mut self, at: Instant) {
         self.since = self.since.max(at);
@@ -219,7 +227,7 @@ impl FaultHistory {
     /// Returns the time of the last disturbance and the deadlines that count from it. Returns `None` while a
     /// fault is active, or if convergence is not guaranteed.
     pub(crate) fn of(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
-        if sim.has_cuts() || !self.paused.is_empty() {
+        if sim.has_cuts() || !self.paused.is_empty() || !sim.conditions_allow_convergence() {
             return None;
         }
         // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed

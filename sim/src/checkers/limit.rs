@@ -2,7 +2,7 @@
 //! limiter's implementation.
 
 use super::{Checker, Property, View};
-use crate::scenario::Act;
+use crate::scenario::{Act, Condition, ExtendedScenario};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,8 @@ struct Sent {
     last: Instant,
     window: u64,
     total: u64,
+    /// The number of messages to outbound-only peers that have not been counted yet.
+    shared: usize,
     /// Whether the node is leaving the cluster. A leaving node is exempt from the rate limit.
     leaving: bool,
 }
@@ -52,6 +54,8 @@ pub struct Limit {
     late_until: Instant,
     /// Whether any node's clock has been given an offset or a drift.
     clocks_differ: bool,
+    /// The outbound-only nodes. One token pays for a message to each of them.
+    outbound_only: BTreeSet<NodeId>,
 }
 
 impl Limit {
@@ -66,7 +70,29 @@ impl Limit {
             slow: BTreeMap::new(),
             late_until: Instant::ZERO,
             clocks_differ: false,
+            outbound_only: BTreeSet::new(),
         }
+    }
+
+    pub(super) fn for_scenario(scenario: &ExtendedScenario) -> Self {
+        let mut limit = Self::new(scenario.base.tuning.limiter);
+        for timed in &scenario.conditions {
+            match timed.condition {
+                Condition::OutboundOnly { node } => {
+                    limit.outbound_only.insert(scenario.base.node_id(node));
+                }
+                // The delay of a settings change on a shared processor has no bound.
+                Condition::SharedCpu { .. } => limit.late_until = Instant::from_micros(u64::MAX),
+                _ => {}
+            }
+        }
+        limit
+    }
+
+    /// Returns the number of tokens that a node can have taken before the messages that they pay for: one for rumors
+    /// and one for repairs, and one for the messages that this checker has not counted yet.
+    fn prepaid_max(&self) -> u64 {
+        if self.outbound_only.is_empty() { 0 } else { 3 }
     }
 
     /// Switches to another rate limit at `now`. If the limit differs from the current one, every node starts
@@ -104,7 +130,16 @@ impl Limit {
                 self.sent.entry(node.clone()).or_default().leaving = !status.is_active();
                 Ok(())
             }
-            (Some(node), TraceEvent::Node(Event::Sent { kind, cause, .. })) if is_costly(*kind, *cause) => {
+            (Some(node), TraceEvent::Node(Event::Sent { to, kind, cause, .. }))
+                if is_costly(*kind, *cause) =>
+            {
+                if to.as_ref().is_some_and(|to| self.outbound_only.contains(to)) {
+                    let sent = self.sent.entry(node.clone()).or_default();
+                    sent.shared = (sent.shared + 1) % self.outbound_only.len();
+                    if sent.shared > 0 {
+                        return Ok(());
+                    }
+                }
                 self.on_sent(node, record.at)
             }
             (Some(node), TraceEvent::Paused) => {
@@ -132,6 +167,7 @@ impl Limit {
     }
 
     fn on_sent(&mut self, node: &NodeId, at: Instant) -> Result<(), String> {
+        let prepaid = self.prepaid_max();
         let since = self.since.get(node).copied().unwrap_or(Instant::ZERO);
         let sent = self.sent.entry(node.clone()).or_default();
         if sent.leaving {
@@ -144,7 +180,7 @@ impl Limit {
                 let flowed = at.since(sent.last).as_micros().saturating_mul(refill_per_s.into());
                 sent.level = sent.level.saturating_sub(flowed) + 1_000_000;
                 sent.last = at;
-                let over = sent.level > u64::from(capacity) * 1_000_000;
+                let over = sent.level > (u64::from(capacity) + prepaid) * 1_000_000;
                 let level = sent.level.div_ceil(1_000_000);
                 if over {
                     Err(format!("{node} used {level} tokens from a bucket of {capacity}"))
@@ -159,7 +195,7 @@ impl Limit {
                 }
                 sent.level += 1;
                 self.most_in_window = self.most_in_window.max(sent.level);
-                let over = sent.level > u64::from(tokens);
+                let over = sent.level > u64::from(tokens) + prepaid;
                 let level = sent.level;
                 if over {
                     Err(format!("{node} sent {level} messages in a window that allows {tokens}"))

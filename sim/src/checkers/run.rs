@@ -26,7 +26,7 @@ use super::survived::Survived;
 use super::synced::Synced;
 use super::{Checker, Property, View, Violation};
 use crate::disk::{self, Storage};
-use crate::scenario::{Act, Scenario, ScenarioError, Timed};
+use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Timed};
 use crate::sim::{Sim, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::hash::StateHash;
@@ -64,7 +64,17 @@ pub struct Checked {
 
 /// Runs a scenario until its end or the first violation. Returns an error if the scenario is invalid.
 pub fn check(scenario: &Scenario) -> Result<Checked, ScenarioError> {
+    check_extended(&scenario.clone().into())
+}
+
+/// Like [`check`], for a scenario with conditions.
+pub fn check_extended(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
     Ok(Run::new(scenario, disk::honest)?.checked(false))
+}
+
+/// Like [`check_until_settled`], for a scenario with conditions.
+pub fn check_extended_until_settled(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
+    Ok(Run::new(scenario, disk::honest)?.checked(true))
 }
 
 /// Like [`check`], but stops early once all properties have held for several rounds after the last action.
@@ -77,7 +87,7 @@ pub fn check_until_settled(scenario: &Scenario) -> Result<Checked, ScenarioError
 
 /// Like [`check_until_settled`], but uses `storage` to recover data after power failures.
 pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(scenario, storage)?.checked(true))
+    Ok(Run::new(&scenario.clone().into(), storage)?.checked(true))
 }
 
 struct Run {
@@ -100,8 +110,9 @@ struct Run {
 }
 
 impl Run {
-    fn new(scenario: &Scenario, storage: Storage) -> Result<Self, ScenarioError> {
-        scenario.check()?;
+    fn new(extended: &ExtendedScenario, storage: Storage) -> Result<Self, ScenarioError> {
+        extended.check()?;
+        let scenario = &extended.base;
         // Clock actions at time zero stay in the scenario, so that the simulator applies them before the
         // nodes start.
         let at_start = |timed: &Timed| {
@@ -110,9 +121,12 @@ impl Run {
         let (clocks, mut acts): (Vec<Timed>, Vec<Timed>) = scenario.acts.iter().cloned().partition(at_start);
         acts.sort_by_key(|timed| timed.at_us);
         let mut fault_history = FaultHistory::new(scenario);
-        let mut checkers = checkers(scenario);
+        extended.conditions.iter().for_each(|timed| fault_history.expect_condition(timed));
+        let mut checkers = checkers(extended);
         let storage = scenario.has_power_cuts().then_some(storage);
-        let mut sim = Sim::with_storage(Scenario { acts: clocks.clone(), ..scenario.clone() }, storage)?;
+        let mut without_acts = extended.clone();
+        without_acts.base.acts.clone_from(&clocks);
+        let mut sim = Sim::with_storage(without_acts, storage)?;
         let ledger = Ledger::new(scenario.nodes);
         for timed in &clocks {
             fault_history.on_act(&timed.act, Instant::ZERO);
@@ -368,9 +382,9 @@ fn may_have_seen(record: &TraceRecord) -> bool {
     }
 }
 
-fn checkers(scenario: &Scenario) -> Vec<Box<dyn Checker>> {
+fn checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
     vec![
-        Box::new(Limit::new(scenario.tuning.limiter)),
+        Box::new(Limit::for_scenario(scenario)),
         Box::new(Backwards::default()),
         Box::new(Synced::default()),
         Box::new(Bounded),
@@ -405,7 +419,7 @@ mod tests {
         let outcome = |expected: &Scenario, strategy| {
             let tuning = Tuning { strategy, arity: 1, ..expected.tuning };
             let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
-            let mut run = Run::new(&actual, disk::honest).expect("the scenario is valid");
+            let mut run = Run::new(&actual.into(), disk::honest).expect("the scenario is valid");
             run.checkers = vec![Box::new(Broadcast::new(expected))];
             run.checked(true).violation.map_or(String::new(), |violation| violation.what)
         };

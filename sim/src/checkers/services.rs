@@ -3,8 +3,8 @@
 
 use super::{Checker, Property, View};
 use crate::sim::NodeView;
-use rumormill_core::Health;
-use rumormill_core::Member;
+use rumormill_core::membership::OUTBOUND_ONLY_TAG;
+use rumormill_core::{Health, Member, Tags};
 
 pub(super) struct Services;
 
@@ -18,13 +18,15 @@ impl Checker for Services {
             return Ok(());
         }
         let mut pairs = view.sim.iter().flat_map(|at| view.sim.iter().map(move |of| (at, of)));
-        pairs.find_map(|(at, of)| wrong(&at, &of)).map_or(Ok(()), Err)
+        // While frames are lost, an outbound-only node can change its hubs at any time.
+        let are_hubs_stable = view.fault_history.false_positive_duration(view.sim.nodes()).is_zero();
+        pairs.find_map(|(at, of)| wrong(&at, &of, are_hubs_stable)).map_or(Ok(()), Err)
     }
 }
 
 /// Compares the tags and services that node `at` has recorded for node `of` with the actual state of `of`.
 /// Returns a description of the difference, if there is one.
-fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
+fn wrong(at: &NodeView<'_>, of: &NodeView<'_>, are_hubs_stable: bool) -> Option<String> {
     let held = record(at, of)?;
     let Some(own) = record(of, of) else {
         let mut services = at.engine?.services().filter(|(node, _)| *node == of.id);
@@ -34,8 +36,17 @@ fn wrong(at: &NodeView<'_>, of: &NodeView<'_>) -> Option<String> {
             of.id, at.id, up.name, up.health
         ));
     };
-    let (held, own) = ((held.tags(), held.services()), (own.tags(), own.services()));
+    let held = (stable_tags(held, are_hubs_stable), held.services());
+    let own = (stable_tags(own, are_hubs_stable), own.services());
     (held != own).then(|| format!("{} lists the services of {} as {held:?}, expected {own:?}", at.id, of.id))
+}
+
+fn stable_tags(member: &Member, are_hubs_stable: bool) -> Option<Tags> {
+    let mut tags = member.tags()?.clone();
+    if !are_hubs_stable && let Some(hubs) = tags.get_mut(OUTBOUND_ONLY_TAG) {
+        hubs.clear();
+    }
+    Some(tags)
 }
 
 /// Returns the record of `of` in the member list of `at`, if `at` is running and has one.

@@ -70,7 +70,7 @@ impl Connections {
         let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
         let late = happens(&mut self.reorder_rng, self.network.reorder_ppm);
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
-        let lost = match (self.paths.is_cut(from, to), unlucky) {
+        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(&link)?.is_unmapped) {
             (true, _) => Some(Fate::Cut),
             (false, true) => Some(Fate::Loss),
             (false, false) => None,

@@ -21,6 +21,7 @@
 //!   notice a reset or a close until the timeout.
 
 mod frames;
+mod nat;
 mod paths;
 
 pub(crate) use frames::{Flight, Tag};
@@ -73,6 +74,8 @@ pub(crate) struct Link {
     held_up: [u32; 2],
     /// Whether the link lost a frame on a cut path and will therefore break.
     doomed: bool,
+    /// Whether a NAT router has lost the mapping of the link, and drops its frames and its close.
+    is_unmapped: bool,
     /// The close reason, if an end closed the link.
     closed: Option<Refusal>,
 }
@@ -147,6 +150,7 @@ impl Connections {
             unread_bytes: [0; 2],
             held_up: [0; 2],
             doomed: false,
+            is_unmapped: false,
             closed: None,
         };
         self.links.insert(link, made);
@@ -210,7 +214,7 @@ impl Connections {
             made.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
         }
         // The other end needs no notification if it has not accepted the link.
-        if made.ends[usize::from(other)].open {
+        if made.ends[usize::from(other)].open && !made.is_unmapped {
             let at = self.arrival(link, other, now + travel, false);
             queue.push(at, Scheduled::Broken { link, end: other, why });
         }

@@ -24,12 +24,36 @@ pub(crate) struct Paths {
     late: Map<u32, Latency>,
     /// For each node affected by `Act::Move`, the latency added to all frames to and from it.
     away: Map<u32, Duration>,
+    /// For each node behind NAT, the number of its router.
+    sites: Map<u32, u32>,
+    routers: u32,
 }
 
 impl Paths {
     pub(crate) fn is_cut(&self, from: u32, to: u32) -> bool {
         let group = |node: u32| self.groups.get(node as usize);
         group(from) != group(to) || self.cuts.contains(&(from, to))
+    }
+
+    /// Returns the number of the NAT router that a node is behind.
+    pub(crate) fn site(&self, node: u32) -> Option<u32> {
+        self.sites.get(&node).copied()
+    }
+
+    /// Returns `false` if a NAT router drops connection requests from one node to the other.
+    pub(crate) fn can_dial(&self, from: u32, to: u32) -> bool {
+        self.site(to).is_none() || self.site(to) == self.site(from)
+    }
+
+    pub(super) fn add_site(&mut self, nodes: &[u32]) {
+        self.routers += 1;
+        for node in nodes {
+            self.sites.insert(*node, self.routers);
+        }
+    }
+
+    pub(crate) fn make_public(&mut self, node: u32) {
+        self.sites.remove(&node);
     }
 
     pub(crate) fn has_cuts(&self) -> bool {

@@ -3,9 +3,11 @@
 
 mod act;
 mod error;
+mod extended;
 
 pub use act::{Act, DRIFT_PPM_MAX, SKEW_MAX, SLOW_MAX, TURN_MIN};
 pub use error::ScenarioError;
+pub use extended::{Condition, ExtendedScenario, TimedCondition};
 
 use crate::latency::Latency;
 use rumormill_core::config::{FirstRound, Tuning};

@@ -201,8 +201,12 @@ impl Sim {
         if !(config.join.is_empty() && host.contacts.is_empty()) {
             store.doubt_ends(now);
         }
-        let mut engine =
-            Engine::with_members(config, store, members, seed, now).expect("the scenario was validated");
+        let engine = if host.is_outbound_only {
+            Engine::outbound_only(config, store, seed, now)
+        } else {
+            Engine::with_members(config, store, members, seed, now)
+        };
+        let mut engine = engine.expect("the scenario was validated");
         engine.set_zone_tag(ZONE_TAG);
         engine.rejoin(host.contacts.clone(), now);
         for watch in self.watches.iter_mut().filter(|_| recovered) {
@@ -373,7 +377,11 @@ impl Sim {
     /// Returns the indices of the seed nodes through which a starting node joins. In a scenario with power
     /// cuts, a node that has peer addresses saved on disk gets no seed nodes and must rejoin through those
     /// addresses.
-    fn joins(&self, node: u32) -> Vec<u32> {
+    pub(super) fn joins(&self, node: u32) -> Vec<u32> {
+        let others = (0..self.scenario.nodes).filter(|&other| other != node && !self.is_outbound_only(other));
+        if self.is_outbound_only(node) {
+            return others.take(SEEDS as usize).collect();
+        }
         if self.storage.is_some() && !self.hosts[node].contacts.is_empty() {
             return Vec::new();
         }
@@ -385,7 +393,7 @@ impl Sim {
             (false, _) if node == 0 => 0,
             (false, _) => SEEDS,
         };
-        (0..self.scenario.nodes).filter(move |&other| other != node).take(count as usize).collect()
+        others.take(count as usize).collect()
     }
 
     /// Returns `true` if the running nodes fall into groups that cannot find each other through member lists,

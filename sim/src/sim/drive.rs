@@ -49,6 +49,11 @@ impl Sim {
             Scheduled::Frame { flight } => self.on_frame(flight),
             Scheduled::Written { link, end } => self.on_written(link, end),
             Scheduled::Inbox { node } => self.handle_due(node),
+            Scheduled::Cpu => self.run_next_node(),
+            Scheduled::Condition { index } => {
+                let condition = self.conditions[index as usize].condition.clone();
+                self.impose(&condition);
+            }
             Scheduled::Turn { plan } => self.turn(plan),
             Scheduled::Act { index } => {
                 let timed = self.scenario.acts[index as usize].clone();
@@ -133,6 +138,7 @@ impl Sim {
         let host = &mut self.hosts[node];
         host.catch_up(self.now);
         if let Some(engine) = &mut host.engine {
+            self.cpu.charge_input(&input);
             engine.handle(input, host.clock.now(self.now));
             self.drive(node);
         }
@@ -165,6 +171,7 @@ impl Sim {
     /// written, and `false` if it must wait for bandwidth or buffer space.
     fn send(&mut self, node: u32, link: LinkId, tag: Tag, frame: Bytes) -> bool {
         let Some(&at) = self.hosts[node].links.get(&link) else { return true };
+        self.cpu.charge_message();
         self.totals.messages += 1;
         self.totals.payload_messages += u64::from(tag.kind.is_payload());
         self.totals.bytes += frame.len() as u64;
@@ -196,9 +203,9 @@ impl Sim {
         let Some(made) = self.connections.link(link) else { return };
         let [from, to] = made.ends.map(|end| end.node);
         let host = &mut self.hosts[to];
-        if self.connections.paths.is_cut(from, to) {
+        if self.connections.paths.is_cut(from, to) || !self.connections.paths.can_dial(from, to) {
             self.connections.time_out(link, self.now, &mut self.queue);
-        } else if host.engine.is_none() {
+        } else if host.engine.is_none() || host.is_outbound_only {
             self.connections.answer(link, None, self.now, &mut self.queue);
         } else if host.is_prompt() {
             self.accept(to, link);
@@ -214,7 +221,8 @@ impl Sim {
     /// Accepts a connection request, unless the dialling end has abandoned it.
     pub(super) fn accept(&mut self, node: u32, link: u64) {
         if self.connections.link(link).is_none() {
-            return;
+            // The node learns this only after it has begun the handshake.
+            return self.cpu.charge_handshake();
         }
         let host = &mut self.hosts[node];
         let id = host.next_accepted();

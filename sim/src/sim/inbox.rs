@@ -21,25 +21,32 @@ impl Sim {
 
     /// Handles all queued inputs of a node that are due.
     pub(super) fn handle_due(&mut self, node: u32) {
+        if self.hosts[node].shares_cpu {
+            return self.make_runnable(node);
+        }
         while let Some(waiting) = self.hosts[node].take_due(self.now) {
-            match waiting {
-                Waiting::Dialed { link } => {
-                    self.hosts[node].backlog -= 1;
-                    self.accept(node, link);
-                }
-                Waiting::Frame(flight, link) => {
-                    let (at, end, bytes) = (flight.link, flight.end, flight.frame.len());
-                    self.connections.read(at, end, bytes, self.now, &mut self.queue);
-                    self.receive(flight, link);
-                }
-                Waiting::Input(input) => {
-                    if matches!(input, Input::Timeout) {
-                        self.hosts[node].timed_out = false;
-                    }
-                    self.handle(node, input);
-                }
-                Waiting::Tune(tuning) => self.tune(node, tuning),
+            self.handle_waiting(node, waiting);
+        }
+    }
+
+    pub(super) fn handle_waiting(&mut self, node: u32, waiting: Waiting) {
+        match waiting {
+            Waiting::Dialed { link } => {
+                self.hosts[node].backlog -= 1;
+                self.accept(node, link);
             }
+            Waiting::Frame(flight, link) => {
+                let (at, end, bytes) = (flight.link, flight.end, flight.frame.len());
+                self.connections.read(at, end, bytes, self.now, &mut self.queue);
+                self.receive(flight, link);
+            }
+            Waiting::Input(input) => {
+                if matches!(input, Input::Timeout) {
+                    self.hosts[node].timed_out = false;
+                }
+                self.handle(node, input);
+            }
+            Waiting::Tune(tuning) => self.tune(node, tuning),
         }
     }
 

@@ -1,11 +1,13 @@
 //! The simulator. [`Sim`] advances a run, applies actions to it and exposes its state.
 //!
-//! Internally, `acts` executes actions, `drive` handles events, `inbox` queues input for slow nodes,
+//! Internally, `acts` and `conditions` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
 //! `flapping` schedules flapping links and churn, `contents` decodes frames, and `memory` retains
 //! history for inspection.
 
 mod acts;
+mod conditions;
 mod contents;
+mod cpu;
 mod drive;
 mod inbox;
 mod memory;
@@ -21,7 +23,7 @@ use crate::host::{Host, Hosts};
 use crate::latency::Latency;
 use crate::network::{Connections, Flight};
 use crate::queue::{Queue, Scheduled};
-use crate::scenario::{Act, Scenario, ScenarioError, Start, Timed};
+use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Timed, TimedCondition};
 use crate::trace::Tracer;
 use crate::watch::Watch;
 use rumormill_core::engine::{Due, Tally};
@@ -136,6 +138,9 @@ impl InFlight {
 #[derive(Debug, Clone)]
 pub struct Sim {
     scenario: Scenario,
+    /// The scheduled conditions, followed by those applied with [`Sim::apply_condition`].
+    conditions: Vec<TimedCondition>,
+    cpu: cpu::Cpu,
     now: Instant,
     queue: Queue,
     connections: Connections,
@@ -178,13 +183,22 @@ const CAUSES: usize = Cause::Duplicate as usize + 1;
 impl Sim {
     /// Creates a simulation at the start of a scenario. Returns an error if the scenario is invalid.
     pub fn new(scenario: Scenario) -> Result<Self, ScenarioError> {
-        let storage = scenario.has_power_cuts().then_some(disk::honest as Storage);
+        Self::extended(scenario.into())
+    }
+
+    /// Like [`Sim::new`], for a scenario with conditions.
+    pub fn extended(scenario: ExtendedScenario) -> Result<Self, ScenarioError> {
+        let storage = scenario.base.has_power_cuts().then_some(disk::honest as Storage);
         Self::with_storage(scenario, storage)
     }
 
     /// Like [`Sim::new`], but with the given disk recovery function.
-    pub(crate) fn with_storage(scenario: Scenario, storage: Option<Storage>) -> Result<Self, ScenarioError> {
+    pub(crate) fn with_storage(
+        scenario: ExtendedScenario,
+        storage: Option<Storage>,
+    ) -> Result<Self, ScenarioError> {
         scenario.check()?;
+        let ExtendedScenario { base: scenario, conditions } = scenario;
         let host = |index| Host::new(scenario.node_id(index), scenario.address(index));
         let hosts: Hosts = (0..scenario.nodes).map(host).collect();
         let known = match scenario.start {
@@ -216,10 +230,15 @@ impl Sim {
             sent: Box::new([[Tally::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
             stuck: None,
+            conditions,
+            cpu: cpu::Cpu::default(),
             scenario,
         };
         for (index, timed) in (0..).zip(&sim.scenario.acts) {
             sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Act { index });
+        }
+        for (index, timed) in (0..).zip(&sim.conditions) {
+            sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Condition { index });
         }
         for node in 0..sim.scenario.nodes {
             sim.start(node, None);
@@ -285,14 +304,19 @@ impl Sim {
     /// no effect.
     pub fn apply(&mut self, act: Act) -> Result<(), ActError> {
         act.check(self.scenario.nodes)?;
-        while self.queue.next_but_acts().is_some_and(|at| at <= self.now) {
-            self.step();
-        }
+        self.finish_instant();
         self.perform(&act)?;
         self.totals.events += 1;
         self.drop_stale_timers();
         self.acts_done.push(Timed { at_us: self.now.since(Instant::ZERO), act });
         Ok(())
+    }
+
+    /// Handles the remaining events of the current instant, except actions.
+    fn finish_instant(&mut self) {
+        while self.queue.next_but_acts().is_some_and(|at| at <= self.now) {
+            self.step();
+        }
     }
 
     /// Returns the actions applied with [`Sim::apply`], in order.

@@ -11,6 +11,7 @@
 
 mod picker;
 mod broadcast;
+mod conditions;
 mod rolling;
 mod outage;
 mod setup;
@@ -18,7 +19,7 @@ mod faults;
 mod work;
 
 use crate::checkers::Bounds;
-use crate::scenario::{Act, Network, Scenario, Start, Timed};
+use crate::scenario::{Act, ExtendedScenario, Network, Scenario, Start, Timed};
 use picker::Picker;
 use rumormill_core::{Duration, Strategy, Tuning};
 
@@ -53,6 +54,13 @@ pub fn scenario(seed: u64) -> Scenario {
         return outage::scenario(seed, &mut picker);
     }
     draw(seed, Picker::new("swarm", seed), false)
+}
+
+/// Like [`scenario`], but about a third of the seeds also have overload, NAT routers or outbound-only nodes.
+pub fn extended_scenario(seed: u64) -> ExtendedScenario {
+    let mut scenario = scenario(seed).into();
+    conditions::add(&mut scenario, &mut Picker::new("conditions", seed));
+    scenario
 }
 
 /// Generates a scenario that tests the broadcast of writes with various link limits, zones and paused nodes.

@@ -36,6 +36,14 @@ fn trace_hashes_are_the_same_on_every_target() {
         run_for(&mut sim, 10_000);
         writeln!(found, "swarm-{seed} {:016x}", sim.trace_hash()).expect("writing to memory does not fail");
     }
+    let generated = (0..).map(rumormill_sim::swarm::extended_scenario);
+    for scenario in generated.filter(|scenario| !scenario.conditions.is_empty()).take(6) {
+        let seed = scenario.base.seed;
+        let mut sim = Sim::extended(scenario).expect("generated scenarios are valid");
+        run_for(&mut sim, 10_000);
+        writeln!(found, "conditions-{seed} {:016x}", sim.trace_hash())
+            .expect("writing to memory does not fail");
+    }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sim/trace_hashes.txt");
     if std::env::var_os("RUMORMILL_BLESS").is_some() {
         std::fs::write(file, &found).expect("the repository is writable");

@@ -40,3 +40,7 @@ mod links;
 /// Generated scenarios and regression scenarios, run with all checkers.
 mod swarm;
 mod first_sync;
+/// Clusters that are short of CPU time.
+mod overload;
+/// NAT routers and outbound-only nodes.
+mod nat;

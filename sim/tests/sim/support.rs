@@ -1,9 +1,9 @@
 //! Helpers that drive a simulation and wait for conditions.
 
 use rumormill_core::store::Key;
-use rumormill_core::{Duration, Engine, Instant, Status, Store};
+use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Status, Store, TraceEvent};
 use rumormill_sim::checkers::agreement::{first_difference, readings};
-use rumormill_sim::{Act, Scenario, Sim};
+use rumormill_sim::{Act, Condition, Scenario, Sim};
 
 pub(crate) fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -78,4 +78,23 @@ pub(crate) fn readings_agree(sim: &Sim) -> Vec<(String, String)> {
     assert_eq!(first_difference(sim, |_| true), None);
     let first = sim.iter().find(|node| node.up).expect("a node is up");
     readings(sim, first.index).expect("the node is running")
+}
+
+pub(crate) fn impose(sim: &mut Sim, condition: Condition) {
+    sim.apply_condition(condition).expect("the condition is valid");
+}
+
+/// Takes the trace, and returns a member each time that a node gave it one of these statuses.
+pub(crate) fn marked_as(sim: &mut Sim, statuses: &[Status]) -> Vec<NodeId> {
+    let mut members = Vec::new();
+    for record in sim.take_trace() {
+        match record.event {
+            TraceEvent::Node(Event::Member { id, status, .. }) if statuses.contains(&status) => {
+                members.push(id)
+            }
+            TraceEvent::Skipped(count) => panic!("the trace lacks {count} records"),
+            _ => {}
+        }
+    }
+    members
 }

@@ -1,5 +1,5 @@
 use crate::support::start;
-use rumormill_sim::{Scenario, Sim, check, check_until_settled, swarm};
+use rumormill_sim::{Scenario, Sim, check, check_extended_until_settled, check_until_settled, swarm};
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
@@ -110,7 +110,8 @@ const SEEDS: u64 = 300;
 fn every_property_holds_in_the_first_seeds_of_the_swarm() {
     let mut settled = 0;
     for seed in 0..SEEDS {
-        let checked = check_until_settled(&swarm::scenario(seed)).expect("generated scenarios are valid");
+        let checked = check_extended_until_settled(&swarm::extended_scenario(seed))
+            .expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         settled += u64::from(checked.settled);
     }

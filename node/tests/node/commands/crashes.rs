@@ -67,3 +67,24 @@ fn restarted_node_learns_of_a_dead_member_and_its_instances() {
     until("both nodes to list the instance", || (services(&a) == services(&b)).then_some(()));
     assert_eq!(services(&b)[0]["id"], "shop-1");
 }
+
+/// After a power failure, the nodes that wait for their seed may share a machine with it.
+#[cfg(target_os = "linux")]
+#[test]
+fn node_that_waits_for_its_seed_rarely_wakes_up() {
+    let silent_seed = std::net::TcpListener::bind("127.0.0.1:0").expect("bind a port");
+    let url = format!("http://{}", silent_seed.local_addr().expect("a bound socket"));
+    let node = Node::start("a", &["--join", &url]);
+    let _dial = silent_seed.accept().expect("the node dials once it has started");
+    let wake_ups = || -> f64 {
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id())).expect("a process");
+        let count = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
+        count.expect("a counter").trim().parse().expect("a number")
+    };
+    let started = Instant::now();
+    let before = wake_ups();
+    std::thread::sleep(Duration::from_secs(3));
+    let per_second = (wake_ups() - before) / started.elapsed().as_secs_f64();
+    assert!(per_second < 20.0, "{per_second} wake-ups per second");
+}

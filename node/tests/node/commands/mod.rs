@@ -25,6 +25,8 @@ mod conventions;
 mod nodes;
 /// Detection of nodes that are killed together.
 mod crashes;
+/// Nodes that accept no links.
+mod outbound_only;
 /// Acknowledgements while peers are unresponsive.
 mod acks;
 /// File encodings, paths and environment variable formats.

@@ -274,6 +274,10 @@ pub(crate) struct RunArgs {
     /// and write
     #[arg(long)]
     pub(crate) insecure: bool,
+    /// Accept no links from other nodes, and keep links to two members instead. Such a node needs no open port, so it
+    /// can run behind NAT
+    #[arg(long)]
+    pub(crate) outbound_only: bool,
     /// Directory for persistent data. After a restart, the node loads its data and rejoins its cluster
     /// automatically [default: keep data in memory only]
     #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]

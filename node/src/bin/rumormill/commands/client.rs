@@ -19,6 +19,7 @@ use rumormill_api::{
     ExtendedStatus, JoinBody, JoiningView, MemberList, MemberView, Protection, RevokeBody, SetKind,
     StatusView, StoreView, SyncView,
 };
+use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Generation, Kind};
 use rumormill_node::SyncState;
 use rumormill_node::client::{Client, ClientError, key_path, query_value};
@@ -115,7 +116,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("node", status.node.to_string()),
         ("cluster", status.cluster.clone()),
         ("status", status.status.to_string()),
-        ("address", status.address.clone().unwrap_or_else(|| "none (cannot be dialled)".to_owned())),
+        ("address", status.address.clone().unwrap_or_else(|| "none (outbound-only)".to_owned())),
         ("members", members.join(", ")),
         ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
         ("capacity", capacity),
@@ -234,6 +235,16 @@ fn strategy(status: &StatusView) -> String {
     )
 }
 
+fn describe_address(member: &MemberView) -> String {
+    let hubs = member.hubs();
+    match &member.address {
+        Some(address) => address.clone(),
+        None if !member.is_outbound_only() => "browser".to_owned(),
+        None if hubs.is_empty() || !member.status.is_active() => "outbound-only".to_owned(),
+        None => format!("outbound-only via {}", hubs.join(", ")),
+    }
+}
+
 async fn members(target: &Target) -> anyhow::Result<()> {
     let list: MemberList = client(target)?.get("members").await.map_err(explain)?;
     if target.json {
@@ -249,9 +260,14 @@ async fn members(target: &Target) -> anyhow::Result<()> {
                 (_, true, None) => Some("linked".to_owned()),
                 _ => None,
             };
-            let tags = member.tags.iter().map(|(name, value)| format!("{name}={value}"));
+            let is_listed = |name: &str| name != OUTBOUND_ONLY_TAG || !member.is_outbound_only();
+            let tags = member
+                .tags
+                .iter()
+                .filter(|(name, _)| is_listed(name))
+                .map(|(name, value)| format!("{name}={value}"));
             let note = note.into_iter().chain(tags).collect::<Vec<_>>().join(", ");
-            let address = member.address.clone().unwrap_or_default();
+            let address = describe_address(member);
             [member.id.to_string(), member.status.to_string(), address, started(member.generation), note]
         })
         .collect();

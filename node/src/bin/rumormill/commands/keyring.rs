@@ -25,10 +25,14 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     let MemberList { members } = client.get("members").await.map_err(explain)?;
     let (mut held, mut unknown) = (BTreeMap::<String, KeyUsage>::new(), Vec::new());
     for member in members.iter().filter(|member| member.status.is_active()) {
-        // A member without an address is a browser client, which has no cluster key.
-        let Some(address) = &member.address else { continue };
-        let member_client = client.at_member(address).map_err(explain)?;
-        let Ok(StatusView { keys, .. }) = member_client.get("status").await else {
+        let status = match &member.address {
+            Some(address) => client.at_member(address).map_err(explain)?.get("status").await.ok(),
+            None if member.is_self => client.get("status").await.ok(),
+            None if member.is_outbound_only() => None,
+            // A browser client has no cluster key.
+            None => continue,
+        };
+        let Some(StatusView { keys, .. }) = status else {
             unknown.push(member.id.to_string());
             continue;
         };
@@ -60,7 +64,7 @@ pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     print(&table(["KEY", "NODES", "ONLY KEY OF"], &rows))?;
     if !unknown.is_empty() {
         print(&format!(
-            "\nNo key information for {}: the node is down or accepts none of your keys.\n",
+            "\nNo key information for {}: the node is down, is outbound-only, or accepts none of your keys.\n",
             unknown.join(", ")
         ))?;
     }

@@ -4,6 +4,7 @@
 use crate::args::parse;
 use rumormill_core::Tuning;
 use rumormill_core::config::{ARITY_MAX, FANOUT_MAX, INDIRECT_PROBES_MAX, INTERVAL_MAX, INTERVAL_MIN};
+use rumormill_core::engine::OUTBOUND_PEERS_MAX;
 use rumormill_node::builder::{
     DEFAULT_CLUSTER, DEFAULT_LISTEN, DEFAULT_ZONE_TAG, HISTORY_RETENTION, STORE_BYTES_MAX,
 };
@@ -82,6 +83,12 @@ pub(crate) fn known() -> Vec<Key> {
         node("listen", Allowed::Text, Some(DEFAULT_LISTEN.into())),
         node("advertise", Allowed::Text, None),
         node("join", Allowed::List("node URLs, such as http://127.0.0.1:7700"), Some(json!([]))),
+        node("outbound_only", Allowed::Bool, Some(false.into())),
+        node(
+            "outbound_peers_max",
+            Allowed::Number { min: 0, max: u32::MAX.into() },
+            Some(OUTBOUND_PEERS_MAX.into()),
+        ),
         node("require_seed", Allowed::Bool, Some(false.into())),
         node("tags", Allowed::List("tags, such as zone=eu-1"), Some(json!([]))),
         node("zone_tag", Allowed::Text, Some(DEFAULT_ZONE_TAG.into())),

@@ -209,6 +209,9 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
             layer.put(key, flag, values.clone().into());
         }
     }
+    if args.outbound_only {
+        layer.put("outbound_only", "--outbound-only", true.into());
+    }
     if args.insecure {
         layer.put("insecure", "--insecure", true.into());
     }

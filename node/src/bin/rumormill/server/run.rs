@@ -77,7 +77,10 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         builder = builder.zone_tag(zone_tag);
     }
     builder = builder.crash_detection(settings.crash_detection).ack_limit(settings.ack_limit);
-    builder = builder.require_seed(settings.require_seed);
+    builder = builder.require_seed(settings.require_seed).outbound_only(settings.outbound_only);
+    if let Some(peers) = settings.outbound_peers_max {
+        builder = builder.outbound_peers_max(peers);
+    }
     for network in &settings.check_networks {
         builder = builder.check_network(*network);
     }
@@ -89,7 +92,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let consul = bind_consul(&settings).await?;
     let consul_pause = consul.as_ref().map(ConsulServer::pause);
     let (node, dns) = start_with_dns(builder, consul, &settings).await?;
-    info!(target: "rumormill::run", node = %node.id(), url = node.url(), gossip = %node.address(), key_file, pid = std::process::id(), "started");
+    let gossip = if settings.outbound_only { "outbound-only" } else { node.address().as_str() };
+    info!(target: "rumormill::run", node = %node.id(), url = node.url(), %gossip, key_file, pid = std::process::id(), "started");
     let mut checks = Checks::default();
     checks.configure(&settings.services, &node).await;
     if let Some(dns) = dns {

@@ -25,8 +25,12 @@ pub(crate) fn explain(error: StartError) -> anyhow::Error {
         )),
         StartError::OutOfReach(_) => Exit::usage(format!(
             "{error}; listen on an address that the other nodes can reach, for example --listen 0.0.0.0:7700 --advertise \
-             http://THIS-HOST:7700"
+             http://THIS-HOST:7700, or use --outbound-only if they cannot reach this machine"
         )),
+        StartError::OutboundOnlyAdvertises => {
+            Exit::usage(format!("{error}; remove --advertise or --outbound-only"))
+        }
+        StartError::NoHub => Exit::usage(format!("{error}; pass two members that it can reach with --join")),
         StartError::Page(_) => Exit::usage(format!("{error}; `cargo xtask bundle` builds one in dist/")),
         error => Exit::usage(error),
     }

@@ -1,26 +1,30 @@
 //! Reads and validates scenario files in YAML or JSON.
 
 use crate::support::input;
-use rumormill_sim::Scenario;
+use rumormill_sim::{ExtendedScenario, Scenario};
 use serde::de::DeserializeOwned;
 use std::path::Path;
 
 /// Reads a scenario. The error contains the path, the problem and the allowed values.
-pub(crate) fn read(path: &Path) -> Result<Scenario, String> {
+pub(crate) fn read(path: &Path) -> Result<ExtendedScenario, String> {
     input::read(path).and_then(|text| parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
 }
 
 /// Parses a scenario. JSON is a subset of YAML, so one parser handles both. Converting through a JSON value
 /// gives faults the same representation in both formats.
-fn parse(text: &str) -> Result<Scenario, String> {
+fn parse(text: &str) -> Result<ExtendedScenario, String> {
     let mut value: serde_json::Value =
         serde_saphyr::from_str(text).map_err(|error| format!("invalid YAML or JSON: {error}"))?;
     // Deserialise the actions one at a time, so that an error can include the index of the action.
     let acts = value.get_mut("acts").and_then(serde_json::Value::as_array_mut).map(std::mem::take);
-    let mut scenario: Scenario = deserialize(value)?;
+    let conditions = value.as_object_mut().and_then(|fields| fields.remove("conditions"));
+    let mut scenario = ExtendedScenario::from(deserialize::<Scenario>(value)?);
+    if let Some(conditions) = conditions {
+        scenario.conditions = deserialize(conditions).map_err(|error| format!("conditions: {error}"))?;
+    }
     for (index, act) in acts.unwrap_or_default().into_iter().enumerate() {
         let act = deserialize(act).map_err(|error| format!("act {index}: {error}"))?;
-        scenario.acts.push(act);
+        scenario.base.acts.push(act);
     }
     scenario.check().map_err(|error| error.to_string())?;
     Ok(scenario)
@@ -44,7 +48,7 @@ mod tests {
         let yaml =
             "nodes: 3\nacts:\n  - at_us: 1000\n    act: {crash: {node: 1}}\n  - {at_us: 2000, act: heal}\n";
         let scenario = parse(yaml).expect("valid scenario");
-        assert_eq!((scenario.nodes, scenario.acts.len()), (3, 2));
+        assert_eq!((scenario.base.nodes, scenario.base.acts.len()), (3, 2));
         let json = serde_json::to_string(&scenario).expect("scenarios encode");
         assert_eq!(parse(&json), Ok(scenario));
     }
@@ -68,7 +72,7 @@ mod tests {
         let text = std::fs::read_to_string(&path).expect("read file");
         let before: Value = serde_saphyr::from_str(&text).expect("valid YAML");
         let scenario = read(&path).expect("valid scenario");
-        assert_eq!((scenario.nodes, scenario.acts.len()), (5, 18));
+        assert_eq!((scenario.base.nodes, scenario.base.acts.len()), (5, 18));
         let now = serde_json::to_value(&scenario).expect("scenarios encode");
         assert!(has_all(&now, &before), "{now} is missing fields of {before}");
     }

@@ -15,7 +15,7 @@ use crate::support::exit::Exit;
 use crate::support::output::print;
 use anyhow::anyhow;
 use play::{Failure, Played};
-use rumormill_sim::{Scenario, shrink, swarm};
+use rumormill_sim::{ExtendedScenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -52,19 +52,25 @@ struct Kept {
 
 pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     let scenario = file::read(&args.scenario).map_err(Exit::usage)?;
-    let end = scenario.seed.checked_add(1);
-    let own = end.map(|end| args::Seeds { first: scenario.seed, end });
+    let end = scenario.base.seed.checked_add(1);
+    let own = end.map(|end| args::Seeds { first: scenario.base.seed, end });
     let seeds = args.seeds.or(own).ok_or_else(|| {
         Exit::usage(format!(
             "the scenario's seed {} is too large; use a smaller seed or pass --seeds",
-            scenario.seed
+            scenario.base.seed
         ))
     })?;
     let is_single = seeds.end - seeds.first == 1;
-    let single = is_single.then(|| Scenario { seed: seeds.first, ..scenario.clone() });
+    let single = is_single.then(|| with_seed(&scenario, seeds.first));
     let hash = single.map(|single| trace::hash(&single, args.trace.as_deref())).transpose()?;
-    let played = play::play(seeds, None, |seed| Scenario { seed, ..scenario.clone() });
+    let played = play::play(seeds, None, |seed| with_seed(&scenario, seed));
     finish(played, hash, args.json)
+}
+
+fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+    let mut scenario = scenario.clone();
+    scenario.base.seed = seed;
+    scenario
 }
 
 pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
@@ -73,10 +79,10 @@ pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     let first = || std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos() as u64 >> 8);
     let seeds = args.seeds.unwrap_or_else(|| args::Seeds { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
-    let draw = match (args.large, args.power) {
-        (true, _) => swarm::large_scenario,
-        (_, true) => swarm::power_scenario,
-        _ => swarm::scenario,
+    let draw = |seed| match (args.large, args.power) {
+        (true, _) => swarm::large_scenario(seed).into(),
+        (_, true) => swarm::power_scenario(seed).into(),
+        _ => swarm::extended_scenario(seed),
     };
     finish(play::play(seeds, until, draw), None, args.json)
 }
@@ -94,20 +100,20 @@ fn finish(played: Played, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
 /// Shrinks the failing scenario and saves it to a file.
 fn shrink_and_save(failure: &Failure) -> anyhow::Result<Finding> {
     let Failure { scenario, violation } = failure;
-    eprintln!("seed {}: {violation}; shrinking the scenario …", scenario.seed);
-    let smaller = shrink::shrink(scenario, shrink::RUNS_MAX);
+    eprintln!("seed {}: {violation}; shrinking the scenario …", scenario.base.seed);
+    let smaller = shrink::shrink_extended(scenario, shrink::RUNS_MAX);
     let (scenario, violation) = match &smaller {
-        Some(smaller) => (&smaller.scenario, &smaller.violation),
+        Some((scenario, violation)) => (scenario, violation),
         None => (scenario, violation),
     };
     let kept = keep(scenario, &[PathBuf::from("."), std::env::temp_dir()])?;
-    Ok(Finding { seed: scenario.seed, violation: violation.clone(), kept })
+    Ok(Finding { seed: scenario.base.seed, violation: violation.clone(), kept })
 }
 
 /// Writes `scenario` to the first writable directory in `folders`. If there is none, prints it to stderr so
 /// that the finding is not lost.
-fn keep(scenario: &Scenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>> {
-    let name = format!("rumormill-seed-{}.json", scenario.seed);
+fn keep(scenario: &ExtendedScenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>> {
+    let name = format!("rumormill-seed-{}.json", scenario.base.seed);
     let text = serde_json::to_string_pretty(scenario)?;
     for path in folders.iter().map(|folder| folder.join(&name)) {
         match std::fs::write(&path, &text) {

@@ -1,7 +1,7 @@
 //! Runs a range of seeds in parallel on all cores, stopping at the first failure.
 
 use super::args::Seeds;
-use rumormill_sim::{Checked, Scenario, Violation, check, check_until_settled};
+use rumormill_sim::{Checked, ExtendedScenario, Violation, check_extended, check_extended_until_settled};
 use std::io::{IsTerminal, stderr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -23,7 +23,7 @@ pub(crate) struct Played {
 /// A failing scenario and the property that it violates.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    pub(crate) scenario: Scenario,
+    pub(crate) scenario: ExtendedScenario,
     pub(crate) violation: Violation,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct Failure {
 pub(crate) fn play(
     seeds: Seeds,
     until: Option<Instant>,
-    scenario: impl Fn(u64) -> Scenario + Sync,
+    scenario: impl Fn(u64) -> ExtendedScenario + Sync,
 ) -> Played {
     let started = Instant::now();
     let threads = crate::support::threads::cores();
@@ -52,7 +52,7 @@ pub(crate) fn play(
                     // A single seed runs for the scenario's full duration. With several seeds, each run stops
                     // once the cluster has settled.
                     let single = seeds.end - seeds.first == 1;
-                    let run = if single { check } else { check_until_settled };
+                    let run = if single { check_extended } else { check_extended_until_settled };
                     let checked = run(&scenario).expect("the scenario was validated");
                     if sender.send((scenario, checked)).is_err() {
                         return;
@@ -76,11 +76,11 @@ pub(crate) fn play(
 }
 
 impl Played {
-    fn take(&mut self, scenario: Scenario, checked: Checked) {
+    fn take(&mut self, scenario: ExtendedScenario, checked: Checked) {
         self.seeds += 1;
         self.settled += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };
-        if self.failure.as_ref().is_none_or(|known| scenario.seed < known.scenario.seed) {
+        if self.failure.as_ref().is_none_or(|known| scenario.base.seed < known.scenario.base.seed) {
             self.failure = Some(Failure { scenario, violation });
         }
     }

@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use rumormill_core::Instant;
-use rumormill_sim::{Scenario, Sim};
+use rumormill_sim::{ExtendedScenario, Sim};
 use serde::Serialize;
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -13,8 +13,8 @@ const BATCH: u32 = 10_000;
 
 /// Runs `scenario` to completion and returns the hash of its trace. Also writes the trace to `file`, if
 /// given.
-pub(crate) fn hash(scenario: &Scenario, file: Option<&Path>) -> anyhow::Result<u64> {
-    let mut sim = Sim::new(scenario.clone())?;
+pub(crate) fn hash(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::Result<u64> {
+    let mut sim = Sim::extended(scenario.clone())?;
     let Some(path) = file else {
         sim.keep_trace(0);
         sim.run_to_end();
@@ -22,10 +22,10 @@ pub(crate) fn hash(scenario: &Scenario, file: Option<&Path>) -> anyhow::Result<u
     };
     let failed = || format!("failed to write {}", path.display());
     let mut file = BufWriter::new(File::create(path).with_context(failed)?);
-    let header = scenario.trace_header(&format!("the scenario “{}”", scenario.name));
+    let header = scenario.base.trace_header(&format!("the scenario “{}”", scenario.base.name));
     write(&mut file, &header).with_context(failed)?;
     sim.keep_trace(u32::MAX);
-    let end = Instant::ZERO + scenario.until_us;
+    let end = Instant::ZERO + scenario.base.until_us;
     loop {
         let is_over = sim.run_until(end, BATCH) < BATCH;
         for record in sim.take_trace() {
@@ -49,13 +49,17 @@ mod tests {
     use super::*;
     use rumormill_core::event::TraceHeader;
     use rumormill_core::{Duration, TraceRecord};
+    use rumormill_sim::Scenario;
 
     #[test]
     fn trace_file_has_header_and_does_not_change_hash() {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
-        let (with, without) = (hash(&scenario, Some(&path)).unwrap(), hash(&scenario, None).unwrap());
+        let (with, without) = (
+            hash(&scenario.clone().into(), Some(&path)).unwrap(),
+            hash(&scenario.clone().into(), None).unwrap(),
+        );
         assert_eq!(with, without);
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::remove_file(&path).unwrap();
@@ -69,7 +73,8 @@ mod tests {
 
     #[test]
     fn write_error_names_the_file() {
-        let error = hash(&Scenario::default(), Some(Path::new("/no/such/folder/trace.jsonl"))).unwrap_err();
+        let error =
+            hash(&ExtendedScenario::default(), Some(Path::new("/no/such/folder/trace.jsonl"))).unwrap_err();
         assert!(format!("{error:#}").contains("/no/such/folder/trace.jsonl"), "{error:#}");
     }
 }

@@ -1,0 +1,130 @@
+//! Admits outbound-only peers, and detects their failure. See the `outbound_only` module for their side.
+//!
+//! A hub probes such a peer if its link is silent or has closed. The peer's other hub performs the indirect probe, so
+//! the loss of one link causes no suspicion.
+
+use super::Engine;
+use crate::id::{LinkId, NodeId};
+use crate::membership::{Member, Status};
+use crate::state::State;
+use crate::sync::PendingSummary;
+use crate::time::Instant;
+use crate::transport::links::Target;
+use crate::wire::{Cause, CloseCode, Refusal};
+use alloc::vec::Vec;
+
+/// The default number of outbound-only peers that a node accepts.
+pub const OUTBOUND_PEERS_MAX: u32 = 512;
+
+/// Number of probe periods for which an outbound-only peer may be silent before it is probed. It sends a probe of its
+/// own after at most two.
+const SILENT_PERIODS_MAX: u64 = 3;
+
+/// The state of a node as a hub.
+#[derive(Debug, Clone)]
+pub(super) struct Hub {
+    peers_max: u32,
+    /// When `check_outbound_only_members` is next due. `None` while no such member is active.
+    pub(super) check_at: Option<Instant>,
+}
+
+impl Default for Hub {
+    fn default() -> Self {
+        Self { peers_max: OUTBOUND_PEERS_MAX, check_at: None }
+    }
+}
+
+impl<S: State> Engine<S> {
+    /// Sets the number of [outbound-only](Self::outbound_only) peers that this node accepts. They do not count towards
+    /// `links_max`. Defaults to [`OUTBOUND_PEERS_MAX`].
+    pub fn set_outbound_peers_max(&mut self, peers: u32) {
+        self.hub.peers_max = peers;
+    }
+
+    /// Returns the number of connected outbound-only peers.
+    pub fn outbound_peer_count(&self) -> u32 {
+        self.links.to_outbound_only()
+    }
+
+    /// Makes room for the new link of an outbound-only peer, or refers the peer to other members.
+    pub(super) fn admit_outbound_only(&mut self, link: LinkId, peer: &NodeId) -> Result<(), Refusal> {
+        // The peer dials only if it has no link, so an earlier one was lost without notice.
+        for earlier in self.links.with(peer).to_vec() {
+            self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
+        }
+        self.pending.clear(peer);
+        self.repairs.on_peer_lost(peer);
+        if self.links.to_outbound_only() < self.hub.peers_max {
+            return Ok(());
+        }
+        self.introduce(link, peer);
+        let reason =
+            alloc::format!("the hub has reached its limit of {} outbound-only peers", self.hub.peers_max);
+        Err(Refusal::new(CloseCode::Busy, reason))
+    }
+
+    /// Starts the periodic check when the first outbound-only member appears.
+    pub(super) fn watch_outbound_only(&mut self, member: &Member) {
+        if member.is_outbound_only() && !self.is_client() {
+            self.hub.check_at.get_or_insert(self.now + self.config.tuning.probe_us);
+        }
+    }
+
+    /// Probes the outbound-only members that this node is responsible for and has not heard from.
+    pub(super) fn check_outbound_only_members(&mut self, now: Instant) {
+        if self.hub.check_at.take_if(|at| now >= *at).is_none() {
+            return;
+        }
+        let period = self.membership.detector.under_load(&self.config.tuning).probe_us;
+        let mut overdue = Vec::new();
+        for member in self.membership.list().iter() {
+            if !member.is_outbound_only() || !member.status.is_active() {
+                continue;
+            }
+            self.hub.check_at = Some(now + period);
+            let is_silent = self
+                .links
+                .silence(&member.id, now)
+                .is_none_or(|silence| silence >= period * SILENT_PERIODS_MAX);
+            if is_silent && self.is_responsible_for(member) {
+                overdue.push(member.id.clone());
+            }
+        }
+        for id in overdue {
+            let is_suspect = self.membership.list().status(&id) == Some(Status::Suspect);
+            if self.membership.detector.has_failed(&id) && !is_suspect {
+                // The member has restarted since that probe.
+                self.membership.detector.on_gone(&id);
+            }
+            self.probe_outbound_only(&id);
+        }
+    }
+
+    /// Starts a probe of an outbound-only member, and dials its hubs for the indirect probe.
+    pub(super) fn probe_outbound_only(&mut self, id: &NodeId) {
+        self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+        for hub in self.membership.list().member(id).map(Member::hubs).unwrap_or_default() {
+            if hub != self.config.id && self.membership.list().is_active(&hub) && !self.links.is_linked(&hub)
+            {
+                self.dial(Target::Peer(hub), self.now);
+            }
+        }
+    }
+
+    /// Returns `true` if this node is a hub of the member. The first member of the ring stands in if all hubs are gone.
+    fn is_responsible_for(&self, member: &Member) -> bool {
+        let members = self.membership.list();
+        let mut hubs = member.hubs();
+        hubs.retain(|hub| members.member(hub).is_some_and(Member::is_in_tree));
+        hubs.contains(&self.config.id)
+            || (hubs.is_empty() && members.tree_position(&self.config.id) == Some(0))
+    }
+
+    /// Returns the connected outbound-only peers that also have a link to `hub`.
+    pub(super) fn peers_of_hub(&self, hub: &NodeId) -> Vec<NodeId> {
+        let members = self.membership.list();
+        let mut peers = self.router().active_peers();
+        peers.retain(|peer| members.member(peer).is_some_and(|member| member.hubs().contains(hub)));
+        peers
+    }
+}

@@ -1,0 +1,229 @@
+//! The links of an outbound-only node: a complete replica that accepts no connections.
+//!
+//! The node is not on the ring. It keeps links to two members, its *hubs*, and names them in a tag. One hub is its
+//! relay, which carries broadcasts in both directions. The other takes over if that link fails. The `hub` module is the
+//! other end of these links.
+//!
+//! The node probes only its hubs, and takes the status of all other members from them. Without a hub it knows nothing
+//! about the members, so it marks them as down until it has one again.
+
+use super::{Engine, Lifecycle, Notice};
+use crate::config::{ConfigError, EngineConfig};
+use crate::id::{Generation, NODE_ID_BYTES_MAX, NodeId};
+use crate::membership::{DIAL_INTERVAL, InvalidMetadata, Member, Metadata, OUTBOUND_ONLY_TAG, Status, Tags};
+use crate::ordered::Map;
+use crate::state::State;
+use crate::sync::PendingSummary;
+use crate::time::{Duration, Instant};
+use crate::transport::links::Target;
+use crate::wire::{self, Cause, CloseCode, Refusal};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Number of hubs that a node keeps, so that it survives the loss of one.
+const HUBS: usize = 2;
+
+/// How long a node without a hub dials its former hubs at [`DIAL_INTERVAL`]. A hub that restarts without data must be
+/// dialled before it concludes that it is alone.
+const FAST_REDIAL_PERIOD: Duration = Duration::from_secs(600);
+
+/// Number of probe periods for which a node does not dial a member that has no room for it.
+const FULL_HUB_PERIODS: u64 = 16;
+
+/// The state of an outbound-only node.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Uplinks {
+    /// The connected hubs.
+    hubs: Vec<NodeId>,
+    /// The hubs that were lost most recently, oldest first.
+    former_hubs: Vec<NodeId>,
+    /// The members that cannot be hubs until they restart with a newer version.
+    outdated: Map<NodeId, Generation>,
+    /// When the node last lost a hub.
+    lost_at: Instant,
+    /// When the node next tries a random member, if it lacks a hub.
+    search_at: Instant,
+    /// When `check_uplinks` is next due.
+    pub(super) check_at: Instant,
+}
+
+impl<S: State> Engine<S> {
+    /// Creates the engine of an outbound-only node, which needs no open port. `config.address` is ignored.
+    ///
+    /// The node replicates the whole state and all service instances through links to two members that it can dial,
+    /// its [hubs](Member::hubs). It does not forward broadcasts or acknowledge writes.
+    pub fn outbound_only(
+        config: EngineConfig,
+        state: S,
+        seed: u64,
+        now: Instant,
+    ) -> Result<Self, ConfigError> {
+        let mut engine = Self::new(EngineConfig { address: None, ..config }, state, seed, now)?;
+        engine.uplinks = Some(Uplinks { lost_at: now, check_at: now, ..Uplinks::default() });
+        engine.membership.metadata.allow_list();
+        engine.publish_hubs();
+        Ok(engine)
+    }
+
+    /// Returns `true` if the engine was created with [`outbound_only`](Self::outbound_only).
+    pub fn is_outbound_only(&self) -> bool {
+        self.uplinks.is_some()
+    }
+
+    /// Returns this node's connected hubs.
+    pub(super) fn hubs(&self) -> &[NodeId] {
+        self.uplinks.as_ref().map_or(&[], |uplinks| &uplinks.hubs)
+    }
+
+    /// Adds the reserved tag if this node is outbound-only. Fails if the other tags leave no room for its longest value.
+    pub(super) fn add_hubs_tag(&self, tags: &mut Tags) -> Result<(), InvalidMetadata> {
+        if !self.is_outbound_only() {
+            return Ok(());
+        }
+        tags.insert(OUTBOUND_ONLY_TAG.into(), "x".repeat(HUBS * (NODE_ID_BYTES_MAX + 1)));
+        Metadata { tags: tags.clone().into(), ..Metadata::default() }.check()?;
+        let names: Vec<&str> = self.hubs().iter().map(NodeId::as_str).collect();
+        tags.insert(OUTBOUND_ONLY_TAG.into(), names.join(","));
+        Ok(())
+    }
+
+    fn publish_hubs(&mut self) {
+        let tags = self.membership.metadata.tags().clone();
+        self.set_tags(tags, self.now).expect("the tags leave room for the hubs");
+    }
+
+    /// Checks the `Hello` of a peer before this node sends its own. A released node that has seen this node's `Hello`
+    /// would suspect it when the link closes.
+    pub(super) fn check_hub(&mut self, peer: &Member, features: u64) -> Result<(), Refusal> {
+        let Some(uplinks) = &mut self.uplinks else { return Ok(()) };
+        if features & wire::HUB == 0 {
+            uplinks.outdated.insert(peer.id.clone(), peer.generation);
+            let reason =
+                alloc::format!("'{}' needs version 0.3 to be the hub of an outbound-only node", peer.id);
+            return Err(Refusal::new(CloseCode::Version, reason));
+        }
+        if self.links.incarnation(&peer.id).is_some_and(|linked| linked >= peer.incarnation) {
+            return Err(Refusal::new(CloseCode::Idle, "the nodes are already linked"));
+        }
+        Ok(())
+    }
+
+    /// Handles a member that has no room for another outbound-only peer.
+    pub(super) fn on_full_hub(&mut self, hub: &NodeId, target: Option<&Target>, reason: String) {
+        let until = self.now + self.config.tuning.probe_us * FULL_HUB_PERIODS;
+        self.links.back_off(hub, until);
+        if let Some(Target::Seed(address)) = target {
+            self.seeds.postpone(address, until);
+        }
+        self.notify(Notice::HubFull { hub: hub.clone(), reason });
+    }
+
+    /// Chooses the hubs and the relay among the connected peers, and announces a change.
+    pub(super) fn update_hubs(&mut self) {
+        let Some(uplinks) = &mut self.uplinks else { return };
+        if self.lifecycle != Lifecycle::Running {
+            return;
+        }
+        let members = self.membership.list();
+        let mut peers = self.links.peers();
+        peers.retain(|peer| !matches!(members.status(peer), Some(Status::Leaving | Status::Left)));
+        let previous = uplinks.hubs.clone();
+        for lost in uplinks.hubs.extract_if(.., |hub| !peers.contains(hub)) {
+            uplinks.former_hubs.retain(|former| *former != lost);
+            uplinks.former_hubs.push(lost);
+            if uplinks.former_hubs.len() > HUBS {
+                uplinks.former_hubs.remove(0);
+            }
+            uplinks.lost_at = self.now;
+            uplinks.check_at = uplinks.check_at.min(self.now + DIAL_INTERVAL);
+        }
+        for peer in peers {
+            if uplinks.hubs.len() < HUBS && !uplinks.hubs.contains(&peer) {
+                uplinks.hubs.push(peer);
+            }
+        }
+        if uplinks.hubs == previous {
+            return;
+        }
+        let hubs = uplinks.hubs.clone();
+        if let Some(relay) = hubs.first()
+            && self.membership.own().relay.as_ref() != Some(relay)
+        {
+            self.set_relay(relay);
+            // The previous relay may have lost writes in either direction.
+            self.outbox(relay).queue_summary(PendingSummary { store: true, cause: Cause::Reconnect });
+        }
+        self.publish_hubs();
+        self.notify(Notice::HubsChanged { hubs });
+    }
+
+    /// Probes silent hubs, and looks for replacements of lost ones.
+    pub(super) fn check_uplinks(&mut self, now: Instant) {
+        let tuning = self.membership.detector.under_load(&self.config.tuning);
+        let Some(uplinks) = self.uplinks.as_mut().filter(|uplinks| now >= uplinks.check_at) else { return };
+        let isolation = if uplinks.hubs.is_empty() { Some(now.since(uplinks.lost_at)) } else { None };
+        let period = match isolation {
+            Some(isolation) if isolation < FAST_REDIAL_PERIOD => tuning.probe_us.min(DIAL_INTERVAL),
+            _ => tuning.probe_us,
+        };
+        uplinks.check_at = now + period;
+        // These probes also keep the mappings of NAT routers alive.
+        for hub in uplinks.hubs.clone() {
+            if self.links.silence(&hub, now) >= Some(tuning.probe_us) {
+                self.outbox(&hub).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
+            }
+        }
+        if self.hubs().len() < HUBS {
+            self.dial_hubs(now);
+        }
+        if isolation >= Some(tuning.probe_us * u64::from(tuning.suspicion_mult)) {
+            self.mark_all_down();
+        }
+    }
+
+    /// Dials the former hubs, the seeds and, once in a probe period, a random member.
+    fn dial_hubs(&mut self, now: Instant) {
+        let Some(uplinks) = &mut self.uplinks else { return };
+        let members = self.membership.list();
+        uplinks.outdated.retain(|id, generation| {
+            members.member(id).is_some_and(|member| member.generation == *generation)
+        });
+        let mut peers = uplinks.former_hubs.clone();
+        if now >= uplinks.search_at {
+            uplinks.search_at = now + self.config.tuning.probe_us;
+            let is_candidate = |member: &&Member| {
+                // An isolated node has marked all members as down.
+                let may_run = member.status.is_active() || uplinks.hubs.is_empty();
+                may_run
+                    && !member.is_client()
+                    && !self.links.is_linked(&member.id)
+                    && !uplinks.outdated.contains_key(&member.id)
+            };
+            let candidates: Vec<&Member> = members.iter().filter(is_candidate).collect();
+            let choice = self.rng.below(candidates.len() as u64) as usize;
+            peers.extend(candidates.get(choice).map(|member| member.id.clone()));
+        }
+        peers.retain(|peer| !self.links.is_linked(peer));
+        let mut targets: Vec<Target> = peers.into_iter().map(Target::Peer).collect();
+        for seed in self.seeds.due(now) {
+            let is_needless = |id: &NodeId| self.links.preferred(id).is_some();
+            if !seed.found.as_ref().is_some_and(is_needless) {
+                targets.push(Target::Seed(seed.address.clone()));
+            }
+        }
+        for target in targets {
+            self.dial(target, now);
+        }
+    }
+
+    /// Marks all other members as down. The records are doubted, so they are not forwarded and any report replaces them.
+    fn mark_all_down(&mut self) {
+        let others = self.membership.list().iter().filter(|member| member.id != self.config.id);
+        let active: Vec<Member> = others.filter(|member| member.status.is_active()).cloned().collect();
+        for member in active {
+            let id = member.id.clone();
+            self.merge_member(Member { status: Status::Down, accusers: Vec::new(), ..member });
+            self.membership.doubt_death(&id);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Applies [conditions](Condition) to the simulated cluster.
+
+use super::Sim;
+use crate::scenario::{Condition, ExtendedScenario, ScenarioError, TimedCondition};
+use rumormill_core::Instant;
+
+impl Sim {
+    /// Applies a condition at the current time, and records it for [`Sim::recorded_extended`].
+    pub fn apply_condition(&mut self, condition: Condition) -> Result<(), ScenarioError> {
+        condition.check(self.nodes())?;
+        self.finish_instant();
+        self.impose(&condition);
+        self.totals.events += 1;
+        self.drop_stale_timers();
+        self.conditions.push(TimedCondition { at_us: self.now.since(Instant::ZERO), condition });
+        Ok(())
+    }
+
+    /// Like [`Sim::recorded`], but includes the conditions.
+    pub fn recorded_extended(&self) -> ExtendedScenario {
+        ExtendedScenario { base: self.recorded(), conditions: self.conditions.clone() }
+    }
+
+    /// Returns `true` if the node is behind a NAT router.
+    pub fn is_behind_nat(&self, node: u32) -> bool {
+        self.connections.paths.site(node).is_some()
+    }
+
+    /// Returns `true` if the node is outbound-only.
+    pub fn is_outbound_only(&self, node: u32) -> bool {
+        self.hosts[node].is_outbound_only
+    }
+
+    /// Returns `true` if the conditions allow the cluster to converge: the processor is not shared, every node with an
+    /// address can be dialled, and outbound-only nodes have a running seed.
+    pub(crate) fn conditions_allow_convergence(&self) -> bool {
+        (0..self.nodes()).all(|node| {
+            let is_connected = if self.is_outbound_only(node) {
+                self.joins(node).into_iter().any(|seed| self.node(seed).up && self.hosts[seed].moves == 0)
+            } else {
+                !self.is_behind_nat(node)
+            };
+            is_connected && !self.hosts[node].shares_cpu
+        })
+    }
+
+    pub(super) fn impose(&mut self, condition: &Condition) {
+        match *condition {
+            Condition::SharedCpu { message_us, handshake_us } => self.share_cpu(message_us, handshake_us),
+            Condition::Nat { ref nodes } => self.connections.add_site(nodes, self.now, &mut self.queue),
+            Condition::Public { node } => self.connections.paths.make_public(node),
+            Condition::ForgetMappings { node } => {
+                self.connections.forget_mappings(node, self.now, &mut self.queue)
+            }
+            Condition::OutboundOnly { node } => {
+                self.hosts[node].is_outbound_only = true;
+                if self.crash(node).is_ok() {
+                    self.restart(node, true, false).expect("the node has just stopped");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Adds overload, NAT routers and outbound-only nodes to a generated scenario.
+
+use super::picker::Picker;
+use crate::scenario::{Condition, ExtendedScenario};
+use rumormill_core::Duration;
+
+/// Number of nodes, starting at index 0, that always stay public.
+const HUBS: u32 = 2;
+
+pub(super) fn add(scenario: &mut ExtendedScenario, picker: &mut Picker) {
+    // The conditions change only while the other faults occur, so that the quiet period keeps its length.
+    let last_act = scenario.base.acts.iter().map(|timed| timed.at_us).max().unwrap_or_default();
+    if picker.chance(12) {
+        add_overload(scenario, picker, last_act);
+    }
+    if scenario.base.nodes <= HUBS {
+        return;
+    }
+    if picker.chance(20) {
+        add_outbound_only(scenario, picker, last_act);
+    } else if picker.chance(10) {
+        add_private_sites(scenario, picker, last_act);
+    }
+}
+
+/// Adds a period in which the gossip rounds alone need between a tenth of the processor and three times its capacity.
+fn add_overload(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+    // An idle round costs a timer, a request and a response at both ends, and three wake-ups.
+    let saturating = scenario.base.tuning.interval_us / (8 * u64::from(scenario.base.nodes));
+    let message_us = saturating * picker.between(10, 300) / 100;
+    let handshake_us = message_us * picker.between(1, 20);
+    let end = moment(picker, last_act);
+    scenario.schedule(moment(picker, end), Condition::SharedCpu { message_us, handshake_us });
+    scenario.schedule(end, Condition::SharedCpu { message_us: Duration::ZERO, handshake_us: Duration::ZERO });
+}
+
+fn add_outbound_only(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+    let routers_fail = picker.chance(40);
+    // The nodes with the lowest indices are the seeds of all others.
+    let first = picker.small(HUBS, scenario.base.nodes - 1);
+    for node in first..scenario.base.nodes {
+        let since = if picker.chance(80) { Duration::ZERO } else { moment(picker, last_act) };
+        scenario.schedule(since, Condition::OutboundOnly { node });
+        if routers_fail {
+            scenario.schedule(since, Condition::Nat { nodes: vec![node] });
+            for _ in 0..picker.between(0, 2) {
+                scenario.schedule(moment(picker, last_act).max(since), Condition::ForgetMappings { node });
+            }
+        }
+    }
+}
+
+/// Temporarily puts nodes that advertise an address behind routers.
+fn add_private_sites(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+    let first = picker.small(HUBS, scenario.base.nodes - 1);
+    let nodes: Vec<u32> = (first..scenario.base.nodes).collect();
+    let since = if picker.chance(50) { Duration::ZERO } else { moment(picker, last_act) };
+    for site in nodes.chunks(picker.between(1, 3) as usize) {
+        scenario.schedule(since, Condition::Nat { nodes: site.to_vec() });
+    }
+    for node in nodes {
+        scenario.schedule(last_act, Condition::Public { node });
+    }
+}
+
+fn moment(picker: &mut Picker, latest: Duration) -> Duration {
+    Duration::from_micros(picker.between(0, latest.as_micros()))
+}

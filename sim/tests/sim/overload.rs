@@ -1,0 +1,58 @@
+use crate::support::*;
+use rumormill_core::{Duration, Status};
+use rumormill_sim::{Act, Condition, Latency, Network, Scenario, Sim, Start};
+
+const NODES: u32 = 200;
+
+fn share_cpu(sim: &mut Sim, message_us: u64) {
+    let message_us = Duration::from_micros(message_us);
+    impose(sim, Condition::SharedCpu { message_us, handshake_us: message_us * 20 });
+}
+
+/// Starts all nodes together on a processor that their idle rounds would use to about a fifth.
+fn start_overloaded(seed: u64) -> Sim {
+    let network = Network { latency: Latency::Fixed(Duration::from_micros(100)), ..Network::default() };
+    let mut sim = start(Scenario { nodes: NODES, seed, network, start: Start::Join, ..Scenario::default() });
+    sim.keep_trace(u32::MAX);
+    share_cpu(&mut sim, 100);
+    sim
+}
+
+/// Without the load estimate, this cluster never forms, and marks members as down thousands of times.
+#[test]
+fn overloaded_cluster_forms_and_marks_no_member_down() {
+    for seed in 1..=3 {
+        let mut sim = start_overloaded(seed);
+        within(&mut sim, 10_000, "overloaded", |sim| {
+            engines(sim).any(|engine| !engine.overload_delay().is_zero())
+        });
+        within(&mut sim, 90_000, "formed", all_alive);
+        set(&mut sim, 7, "key", 1);
+        within(&mut sim, 20_000, "informed", |sim| sim.informed() == NODES);
+        assert_eq!(marked_as(&mut sim, &[Status::Down]), [], "seed {seed}");
+    }
+}
+
+#[test]
+fn frozen_member_is_detected_during_an_overload() {
+    let mut sim = start(Scenario { nodes: 30, ..Scenario::default() });
+    sim.keep_trace(u32::MAX);
+    run_for(&mut sim, 5_000);
+    // The rounds alone need more than the whole processor.
+    share_cpu(&mut sim, 5_000);
+    run_for(&mut sim, 20_000);
+    apply(&mut sim, Act::Pause { node: 29 });
+    within(&mut sim, 600_000, "detected", |sim| {
+        (0..29).all(|node| status_at(sim, node, 29) == Some(Status::Down))
+    });
+    let down = marked_as(&mut sim, &[Status::Down]);
+    assert!(down.iter().all(|id| id == sim.node(29).id), "{down:?}");
+}
+
+#[test]
+fn timeouts_return_to_normal_after_an_overload() {
+    let mut sim = start_overloaded(1);
+    run_for(&mut sim, 10_000);
+    share_cpu(&mut sim, 0);
+    within(&mut sim, 20_000, "recovered", |sim| engines(sim).all(|engine| engine.overload_delay().is_zero()));
+}
