@@ -48,7 +48,7 @@ const NETWORK: Requirement = Requirement {
 const NAT: Requirement = Requirement {
     description: "`ip`, `nft` and permission to configure NAT in a network namespace",
     probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
-            ip netns add a; ip link add b type bridge; ip link add c type veth; \
+            ip netns add a; ip link add lan type bridge; ip link add wire type veth; \
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
 const PIDS: Requirement = Requirement {
