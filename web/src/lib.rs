@@ -1,18 +1,25 @@
 //! The dashboard: an in-browser cluster simulator and a viewer for live nodes.
+//!
+//! The modules are listed lowest layer first.
 
 #![allow(missing_docs, reason = "only the dashboard binary uses this library")]
 
-pub mod browser;
-pub mod route;
-pub mod theme;
-pub mod ui;
-pub mod draw;
-pub mod lab;
-pub mod compare;
-pub mod share;
-pub mod replay;
-pub mod runs;
 pub mod format;
+pub mod route;
+pub mod address;
+pub mod packed;
+pub mod browser;
+pub mod theme;
+pub mod draw;
+
+pub mod setup;
+pub mod protocol;
+pub mod handoff;
+pub mod worker;
+pub mod ui;
+
+pub mod compare;
+pub mod lab;
 pub mod live;
 pub mod app;
 #[cfg(test)]

@@ -6,7 +6,8 @@ use rumormill_web::app::App;
 use rumormill_web::browser::{Job, device, scope, time::now_ms};
 use rumormill_web::live::member::driver;
 use rumormill_web::live::member::room::{self, Room};
-use rumormill_web::{lab::simulation::worker::SimWorker, replay::worker::Player};
+use rumormill_web::worker::recording::worker::Player;
+use rumormill_web::worker::simulation::worker::SimWorker;
 
 fn main() {
     if web_sys::window().is_none() {

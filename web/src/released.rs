@@ -1,9 +1,9 @@
 //! Compatibility tests for data saved by a previous release. They check that the simulation link and the
 //! recording stored in `released/` still open without losing data.
 
-use crate::replay::file;
-use crate::replay::recording::Recording;
-use crate::share::link::{self, Opened};
+use crate::lab::link::{self, Opened};
+use crate::worker::recording::file;
+use crate::worker::recording::playback::Recording;
 use flate2::read::GzDecoder;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -9,6 +9,9 @@ use std::path::Path;
 /// The path of a module from the crate root.
 type Module = Vec<String>;
 
+/// The modules that each module refers to.
+type Graph = BTreeMap<Module, BTreeSet<Module>>;
+
 /// Collects the code of every module in a directory, without tests, comments and crate roots.
 fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>) {
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
@@ -26,6 +29,7 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
         }
         let text = fs::read_to_string(&path).unwrap();
         let code = text.split("#[cfg(test)]\nmod").next().unwrap();
+        let code = code.split("#[cfg(test)]\npub(crate) mod").next().unwrap();
         let code: Vec<&str> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
         // A visibility such as `pub(in crate::lab)` is not a dependency.
         found.insert(module, code.join("\n").replace("pub(in crate::", "pub(in "));
@@ -76,23 +80,46 @@ fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet
     used.filter(|used| used != module).collect()
 }
 
-#[track_caller]
-fn check(crate_root: &str, within: &[&str]) {
+/// Returns the dependencies of each module in a directory.
+fn dependencies(crate_root: &str, within: &[&str]) -> Graph {
     let directory = Project::find().unwrap().root().join(crate_root).join(within.join("/"));
     let within: Module = within.iter().map(|name| (*name).to_owned()).collect();
     let mut all = BTreeMap::new();
     files(&directory, &within, &mut all);
     assert!(all.len() > 2, "too few modules were found");
-    let mut left: BTreeMap<&Module, BTreeSet<Module>> =
-        all.iter().map(|(module, code)| (module, used(module, code, &all))).collect();
-    while !left.is_empty() {
-        let before: BTreeSet<Module> = left.keys().map(|module| (*module).clone()).collect();
-        left.retain(|_, used| !used.is_disjoint(&before));
-        assert!(
-            left.len() < before.len(),
-            "these modules are in a dependency cycle or depend on one: {left:#?}"
-        );
+    all.iter().map(|(module, code)| (module.clone(), used(module, code, &all))).collect()
+}
+
+/// Merges each top-level module with its submodules.
+fn top_level(graph: &Graph) -> Graph {
+    let mut merged = Graph::new();
+    for (module, used) in graph {
+        let others = used.iter().filter(|other| other[0] != module[0]);
+        merged.entry(module[..1].to_vec()).or_default().extend(others.map(|other| other[..1].to_vec()));
     }
+    merged
+}
+
+#[track_caller]
+fn assert_acyclic(mut graph: Graph) {
+    loop {
+        // A module can be in a cycle only if it both has a dependency and is one.
+        let modules: BTreeSet<Module> = graph.keys().cloned().collect();
+        let imported: BTreeSet<Module> = graph.values().flatten().cloned().collect();
+        graph.retain(|module, used| {
+            used.retain(|other| modules.contains(other));
+            !used.is_empty() && imported.contains(module)
+        });
+        if graph.len() == modules.len() {
+            break;
+        }
+    }
+    assert!(graph.is_empty(), "these modules form a dependency cycle: {graph:?}");
+}
+
+#[track_caller]
+fn check(crate_root: &str, within: &[&str]) {
+    assert_acyclic(dependencies(crate_root, within));
 }
 
 #[test]
@@ -108,9 +135,21 @@ fn broadcast_and_wire_modules_have_no_dependency_cycle() {
 }
 
 #[test]
-fn draw_and_lab_modules_have_no_dependency_cycle() {
-    check("web/src", &["draw"]);
-    check("web/src", &["lab"]);
+fn web_modules_have_no_dependency_cycle() {
+    let graph = dependencies("web/src", &[]);
+    assert_acyclic(top_level(&graph));
+    assert_acyclic(graph);
+}
+
+#[test]
+#[should_panic(expected = "dependency cycle")]
+fn directories_that_import_each_other_are_a_cycle() {
+    let imports = [(["a", "x"], ["b", "x"]), (["b", "y"], ["a", "y"])];
+    let mut graph = Graph::new();
+    for (from, to) in imports {
+        graph.insert(from.map(String::from).to_vec(), BTreeSet::from([to.map(String::from).to_vec()]));
+    }
+    assert_acyclic(top_level(&graph));
 }
 
 #[test]

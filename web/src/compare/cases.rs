@@ -4,10 +4,10 @@
 
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::format::{counted, span};
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::runs::Plan;
-use crate::share::packed::{pack, unpack};
+use crate::packed::{pack, unpack};
+use crate::protocol::Operation;
+use crate::setup::{Errors, Field, Setup};
+use crate::worker::batch::Plan;
 use rumormill_core::{Mode, Strategy};
 
 /// The times of the warm-up writes that precede the measured write. A new cluster would give unrepresentative
@@ -169,7 +169,8 @@ pub fn read(query: &str) -> (Setup, bool) {
 mod tests {
     use super::*;
     use crate::compare::summary::cells;
-    use crate::runs::queue::{Queue, tests::work};
+    use crate::worker::batch::queue::Queue;
+    use crate::worker::batch::queue::tests::work;
 
     #[test]
     fn every_case_ends_with_same_write_at_any_size() {

@@ -4,8 +4,8 @@
 use super::cases::{Case, SEEDS};
 use super::cell::{curve, end_us, took, worst};
 use super::summary::cell;
-use crate::lab::wire::setup::Setup;
-use crate::runs::{WorkerEvent, Workers};
+use crate::setup::Setup;
+use crate::worker::batch::{WorkerEvent, Workers};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 

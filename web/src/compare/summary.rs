@@ -2,9 +2,9 @@
 
 use super::cases::{Case, STRATEGIES};
 use crate::format::{bytes, span};
-use crate::runs::outcome::Outcome;
-use crate::runs::{Band, Queue, band};
 use crate::ui::settings::title;
+use crate::worker::batch::outcome::Outcome;
+use crate::worker::batch::{Band, Queue, band};
 use rumormill_core::Strategy;
 
 /// The results of one strategy in one fault case, shown as one cell of the comparison table.
@@ -176,7 +176,7 @@ mod tests {
         let plans = crate::compare::cases::plans(&Default::default()).expect("a valid setup");
         let mut queue = Queue::default();
         queue.schedule(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
-        crate::runs::queue::tests::work(&mut queue, 1);
+        crate::worker::batch::queue::tests::work(&mut queue, 1);
         let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("at least one run"));
         assert!(hybrid.took_us < plumtree.took_us && hybrid.bytes < plumtree.bytes);
         assert!(plumtree.bytes < 3 * hybrid.bytes, "the warm-up must exclude Plumtree's initial flood");

@@ -1,7 +1,6 @@
 //! The Lab component. It connects the state, worker, canvases and panels.
 
 use super::model::action::{Action, Side, ViewKind, ViewQuery};
-use super::model::handoff::Handoff;
 use super::model::keys::{self, Intent, OTHER_ID, RING_ID, SEARCH_ID};
 use super::model::meter::Meter;
 use super::model::pace::Pace;
@@ -11,16 +10,17 @@ use super::panel::picture_panel::Pointer;
 use super::picture::canvases::Canvases;
 use super::picture::theory_line::TheoryLine;
 use super::share_state::{ShareMsg, Sharing};
-use super::wire::protocol::{self, Command, Frame};
 use crate::browser::files;
 use crate::browser::hook::Hook;
 use crate::browser::time::{Frames, Timeout, now_ms};
 use crate::browser::{Background, Job, Listener, page};
 use crate::draw::layout::Point;
-use crate::replay::file::BYTES_MAX;
-use crate::runs::Band;
-use crate::share::link;
-use crate::share::scenario_file::{self, Changed};
+use crate::handoff::Handoff;
+use crate::lab::link;
+use crate::lab::scenario_file::{self, Changed};
+use crate::protocol::{self, Command, Frame};
+use crate::worker::batch::Band;
+use crate::worker::recording::file::BYTES_MAX;
 use std::{
     cell::{Cell, RefCell},
     rc::Rc,

@@ -6,9 +6,9 @@ use super::model::pace::slow_motion_speed;
 use super::model::state::View;
 use super::picture::canvases::PaintOptions;
 use super::picture::theory_line;
-use super::wire::protocol::{self, Command, Frame, Report};
 use crate::browser::math::pow;
 use crate::browser::time::now_ms;
+use crate::protocol::{self, Command, Frame, Report};
 use std::rc::Rc;
 use yew::prelude::*;
 

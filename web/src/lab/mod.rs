@@ -1,8 +1,9 @@
 //! The Lab: a cluster simulated in the browser tab. Its layers, lowest first, are the worker protocol, the
 //! simulation, the UI model, the drawing code and the panels. The components in this module connect them.
 
-pub mod wire;
-pub mod simulation;
+pub mod link;
+pub mod scenario_file;
+mod csv;
 pub mod model;
 pub mod picture;
 pub mod panel;

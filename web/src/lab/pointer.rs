@@ -4,7 +4,7 @@ use crate::draw::{layout::Point, scene::Hit};
 use crate::lab::component::Lab;
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::panel::picture_panel::Pointer;
-use crate::lab::wire::protocol::MessageRef;
+use crate::protocol::MessageRef;
 use yew::prelude::*;
 
 /// How far from a node a click can be and still select it, in pixels.

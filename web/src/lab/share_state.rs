@@ -1,8 +1,8 @@
 //! The state and messages of the Lab's share dialog.
 
-use super::wire::protocol::Record;
 use crate::browser::Background;
-use crate::share::dialog::{Copied, Intent};
+use crate::protocol::Record;
+use crate::ui::share::{Copied, Intent};
 use std::rc::Rc;
 use yew::AttrValue;
 

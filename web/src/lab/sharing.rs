@@ -2,21 +2,20 @@
 //! replays them in a separate worker to compute the event trace and its hash.
 
 use super::component::{Lab, Msg};
+use super::csv::curve;
 use super::model::action::{Action, ViewKind};
 use super::panel::node_table::NODE_FIELDS;
 use super::share_state::{ShareMsg, Sharing};
-use super::wire::protocol::{self, Command, Report};
-use super::wire::protocol::{Record, Replayed};
 use crate::browser::{Background, Job, files, page};
 use crate::draw::palette::Palette;
 use crate::format::{group, seconds};
+use crate::lab::link::{self, LINK_CHARS_MAX, Shared};
+use crate::lab::scenario_file;
+use crate::protocol::{self, Command, Report};
+use crate::protocol::{Record, Replayed};
 use crate::route::{Route, Section};
-use crate::share::scenario_file;
-use crate::share::{
-    csv,
-    dialog::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part},
-    link::{self, LINK_CHARS_MAX, Shared},
-};
+use crate::ui::csv;
+use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use crate::ui::{Dialog, Notice, Tone};
 use std::rc::Rc;
 use yew::prelude::*;
@@ -149,7 +148,7 @@ impl Lab {
                 files::save_picture(&self.file("png"), &self.canvas_set.canvases.each_ref(), ground)
             }
             Export::Curve => {
-                let text = csv::curve(self.view.borrow().series.samples());
+                let text = curve(self.view.borrow().series.samples());
                 files::save(&self.file("curve.csv"), "text/csv", &text)
             }
             Export::Nodes => {

@@ -1,15 +1,14 @@
 //! The user's actions in Live: connecting, signing in, writing, joining the cluster and using shortcuts.
 
-use super::component::Live;
-use super::dial::address::NodeAddress;
+use super::component::{CONTENT_ID, Live, RECENTS_KEY};
 use super::dial::{credentials, parse_address, recents, token};
-use super::layout::CONTENT_ID;
 use super::model::link::Tab;
-use super::model::shortcuts::{self, KEY_FIELD_ID, SEARCH_ID, Shortcut};
+use super::model::shortcuts::{KEY_FIELD_ID, SEARCH_ID, Shortcut};
 use super::model::values::value_from;
 use super::msg::{Modal, Msg};
 use super::session::clock_ms;
-use crate::browser::{Listener, page};
+use crate::address::NodeAddress;
+use crate::browser::page;
 use rumormill_api::exact::{Command, Reply};
 use rumormill_core::{NodeId, sort::sort_by};
 use serde_json::json;
@@ -17,8 +16,6 @@ use yew::prelude::*;
 
 /// Maximum number of seed addresses for the browser node: the connected node, and two others in case it fails.
 const SEEDS_MAX: usize = 3;
-
-pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
 
 /// The keys and values of the sample data.
 const SAMPLE_KEYS: [(&str, &str); 4] = [
@@ -186,14 +183,4 @@ impl Live {
             page::store(RECENTS_KEY, &recents::to_text(&self.recents));
         }
     }
-}
-
-/// Installs the listener for keyboard shortcuts, which apply only while Live is visible.
-pub(super) fn listen_to_keys(ctx: &Context<Live>) -> Listener {
-    let link = ctx.link().clone();
-    page::on_key(move |key| {
-        let is_active = link.get_component().is_some_and(|live| live.is_active);
-        let shortcut = shortcuts::shortcut(&key, page::single_keys()).filter(|_| is_active);
-        shortcut.inspect(|shortcut| link.send_message(Msg::Shortcut(*shortcut))).is_some()
-    })
 }

@@ -1,6 +1,6 @@
 //! The connected node's HTTP API, for the operations that the observer socket does not offer.
 
-use super::dial::address::NodeAddress;
+use crate::address::NodeAddress;
 use crate::browser::http;
 use crate::route::encode;
 use serde::de::DeserializeOwned;

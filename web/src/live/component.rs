@@ -1,26 +1,24 @@
 //! The root component of Live. It owns the session and the UI state, and limits how often incoming data is
 //! rendered. `actions` implements the user's actions, and `layout` renders the page.
 
-use super::actions::{RECENTS_KEY, listen_to_keys};
-use super::dial::address::NodeAddress;
 use super::dial::connection::Input;
 use super::dial::failover::Failover;
 use super::dial::{credentials, parse_address, recents};
-use super::layout::CONTENT_ID;
 use super::member::BrowserNode;
 use super::model::lab_copy;
 use super::model::link::{Link, Tab};
 use super::model::members;
 use super::model::queries::Demand;
+use super::model::shortcuts;
 use super::model::summary::partition_warning;
 use super::msg::{Dismissal, Modal, Msg};
-use super::panel::connect::ADDRESS_ID;
 use super::session::{Session, clock_ms};
-use super::sharing::Sharing;
+use crate::address::NodeAddress;
 use crate::browser::page::{self, Tabs};
 use crate::browser::{Listener, time::Interval};
 use crate::draw::views::ViewKind;
-use crate::lab::model::handoff::Handoff;
+use crate::handoff::Handoff;
+use crate::ui::share::Copied;
 use rumormill_core::{NodeId, ordered};
 use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
@@ -40,6 +38,22 @@ const HISTORY_MIN_MS: u64 = 1_000;
 
 /// Storage key of the preference for showing times in UTC.
 const UTC_KEY: &str = "rumormill.utc";
+
+pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
+
+/// The HTML `id` of the element that contains the current tab.
+pub(super) const CONTENT_ID: &str = "live-content-area";
+
+/// The HTML `id` of the address field.
+pub(super) const ADDRESS_ID: &str = "live-address";
+
+/// The state of the open share dialog.
+#[derive(Debug, Default)]
+pub(super) struct Sharing {
+    /// The error of the latest export, if it failed.
+    pub error: Option<AttrValue>,
+    pub copied: Option<Copied>,
+}
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
@@ -359,4 +373,14 @@ fn demand(link: &Link) -> Demand<'_> {
         Tab::Keys => Demand { reports: false, propagation: key.is_some(), key },
         Tab::Services | Tab::Events => Demand::default(),
     }
+}
+
+/// Installs the listener for keyboard shortcuts, which apply only while Live is visible.
+fn listen_to_keys(ctx: &Context<Live>) -> Listener {
+    let link = ctx.link().clone();
+    page::on_key(move |key| {
+        let is_active = link.get_component().is_some_and(|live| live.is_active);
+        let shortcut = shortcuts::shortcut(&key, page::single_keys()).filter(|_| is_active);
+        shortcut.inspect(|shortcut| link.send_message(Msg::Shortcut(*shortcut))).is_some()
+    })
 }

@@ -2,11 +2,11 @@
 //! one, and fails over if the connected node is unresponsive. [`super::dial::failover`] decides when.
 
 use super::component::Live;
-use super::dial::address::NodeAddress;
 use super::dial::connection::Phase;
 use super::dial::{credentials, parse_address};
 use super::model::state::View;
 use super::session::clock_ms;
+use crate::address::NodeAddress;
 use crate::browser::page;
 use rumormill_api::Protection;
 use rumormill_core::{NodeId, Status};
@@ -87,7 +87,7 @@ impl Live {
         let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());
         drop(view);
         // Do not replace an address that the user is typing.
-        if let Some(address) = address.filter(|_| !page::has_focus(super::panel::connect::ADDRESS_ID)) {
+        if let Some(address) = address.filter(|_| !page::has_focus(super::component::ADDRESS_ID)) {
             self.connect_to(&address, false, ctx);
         }
     }

@@ -1,6 +1,6 @@
 //! The layout of Live: the tab bar, the status line, the notices and the current tab.
 
-use super::component::Live;
+use super::component::{CONTENT_ID, Live};
 use super::dial::token::Claims;
 use super::member::BrowserNodePanel;
 use super::model::link::Tab;
@@ -21,15 +21,12 @@ use super::tabs::{
 };
 use crate::browser::{page, time::zone_minutes};
 use crate::format::{set_zone, zone};
-use crate::share::dialog as share;
+use crate::ui::share;
 use crate::ui::{Announcer, Button, ButtonKind, IconName, Notice, Tone};
 use rumormill_api::{Protection, Role};
 use rumormill_core::Status;
 use std::rc::Rc;
 use yew::prelude::*;
-
-/// The HTML `id` of the element that contains the current tab.
-pub(super) const CONTENT_ID: &str = "live-content-area";
 
 impl Live {
     pub(super) fn page(&self, ctx: &Context<Self>) -> Html {

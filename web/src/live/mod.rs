@@ -10,11 +10,12 @@ mod graph;
 pub mod member;
 pub mod model;
 mod panel;
-pub(crate) mod tabs;
+mod tabs;
 
 mod actions;
 mod api;
 mod component;
+mod csv;
 mod failover;
 mod layout;
 mod msg;

@@ -1,10 +1,10 @@
 //! The messages of the `Live` component.
 
-use super::member::WorkerEvent;
+use super::member::tab::WorkerEvent;
 use super::model::link::Link;
 use super::model::shortcuts::Shortcut;
 use super::session::SessionEvent;
-use crate::share::dialog as share;
+use crate::ui::share;
 use rumormill_api::exact::Command;
 use rumormill_core::{NodeId, Writer};
 use serde_json::{Map, Value};

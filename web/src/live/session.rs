@@ -2,12 +2,12 @@
 //! node's messages to the model. It contains no connection policy and renders nothing.
 
 use super::api::Api;
-use super::dial::address::NodeAddress;
 use super::dial::connection::{Action, Connection, Input};
 use super::dial::failure::Probe;
 use super::dial::{credentials, parse_address, token};
 use super::model::queries::{Demand, Outgoing, Queries, WithFacts};
 use super::model::state::View;
+use crate::address::NodeAddress;
 use crate::browser::http;
 use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::time::{date_ms, now_ms, random_u32};

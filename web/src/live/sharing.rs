@@ -1,7 +1,8 @@
 //! Live's share dialog. It creates a link to the current tab, exports files, and collects the members' traces
 //! for a recording.
 
-use super::component::Live;
+use super::component::{Live, Sharing};
+use super::csv::traffic;
 use super::model::link::Tab;
 use super::model::members;
 use super::msg::Msg;
@@ -10,9 +11,9 @@ use super::session::clock_ms;
 use super::tabs::nodes::MEMBER_FIELDS;
 use crate::browser::{files, page};
 use crate::draw::palette::Palette;
-use crate::share::csv;
-use crate::share::dialog::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use crate::ui::Dialog;
+use crate::ui::csv;
+use crate::ui::share::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use yew::prelude::*;
 
 /// File name of the recording that is built from the members' traces.
@@ -20,14 +21,6 @@ const RECORDING: &str = "rumormill-live.jsonl";
 
 /// Maximum number of members whose traces are collected. The node runs at most 64 queries for one dashboard.
 const RECORDED_MAX: usize = 24;
-
-/// The state of the open share dialog.
-#[derive(Debug, Default)]
-pub(super) struct Sharing {
-    /// The error of the latest export, if it failed.
-    error: Option<AttrValue>,
-    copied: Option<Copied>,
-}
 
 impl Live {
     pub(super) fn on_share(&mut self, intent: Intent, ctx: &Context<Self>) {
@@ -101,7 +94,7 @@ impl Live {
                 files::save(
                     "rumormill-live.traffic.csv",
                     "text/csv",
-                    &csv::traffic(rates.seconds(), rates.newest()),
+                    &traffic(rates.seconds(), rates.newest()),
                 )
             }
             Export::Trace => return self.collect_recording(true),

@@ -1,8 +1,8 @@
 //! The event list, newest first, with search and filters. The caller stores the events.
 
-use super::event_text::{Filter, FilterEdit, Topic};
 use super::{Empty, Panel, in_parts};
 use crate::browser::element;
+use crate::protocol::event_text::{Filter, FilterEdit, Topic};
 use yew::prelude::*;
 
 /// Maximum number of events in the list. This is few enough to render ten times per second.

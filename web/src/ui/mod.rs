@@ -15,9 +15,11 @@ mod keys;
 mod name;
 mod message;
 mod icon;
+mod view_select;
 
 pub mod settings;
-pub mod event_text;
+pub mod csv;
+pub mod share;
 pub mod events;
 pub mod time_bar;
 
@@ -35,3 +37,4 @@ pub use notice::{Announcer, Empty, Notice};
 pub use panel::{Panel, back, close, way};
 pub use segmented::{Choice, Segmented};
 pub use table::{Column, Fact, RowField, Table, fact_list};
+pub use view_select::view_select;

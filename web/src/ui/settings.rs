@@ -2,7 +2,7 @@
 //! numeric fields.
 
 use super::{Choice, Segmented, SelectField, TextField};
-use crate::lab::wire::setup::{Edit, Field, LimiterKind, Setup, Spec};
+use crate::setup::{Edit, Field, LimiterKind, Setup, Spec};
 use rumormill_core::Strategy;
 use yew::prelude::*;
 

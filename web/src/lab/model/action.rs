@@ -1,14 +1,14 @@
 //! User actions in the Lab.
 
 use crate::browser::files::Given;
+use crate::handoff::Handoff;
+use crate::lab::link::Opened;
 use crate::lab::model::faults::Fault;
-use crate::lab::model::handoff::Handoff;
 use crate::lab::model::story_state::Move;
 use crate::lab::model::zoom::Zoom;
-use crate::lab::wire::protocol::{MessageRef, Operation};
-use crate::lab::wire::setup::Edit;
-use crate::share::link::Opened;
-use crate::ui::event_text::FilterEdit;
+use crate::protocol::event_text::FilterEdit;
+use crate::protocol::{MessageRef, Operation};
+use crate::setup::Edit;
 use rumormill_core::NodeId;
 
 pub use crate::lab::model::view_kind::{ViewKind, ViewQuery};

@@ -3,9 +3,9 @@
 
 use crate::draw::nodes::WriteState;
 use crate::lab::model::state::View;
-use crate::lab::wire::paths::PathSymbols;
-use crate::lab::wire::protocol::{Frame, MessageLine, MessageRef};
-use crate::lab::wire::series::Series;
+use crate::protocol::paths::PathSymbols;
+use crate::protocol::series::Series;
+use crate::protocol::{Frame, MessageLine, MessageRef};
 
 impl View {
     /// Replaces the node index in a simulator error with the node's name.

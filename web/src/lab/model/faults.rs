@@ -1,6 +1,6 @@
 //! The table of node faults, from which their buttons, shortcuts and help entries are generated.
 
-use crate::lab::wire::protocol::{NodeState, Operation};
+use crate::protocol::{NodeState, Operation};
 use crate::ui::IconName;
 
 /// A fault or recovery action for a node.

@@ -4,8 +4,8 @@
 use crate::format::hops;
 use crate::lab::model::presets;
 use crate::lab::model::state::View;
-use crate::lab::wire::operation::is_fault;
-use crate::lab::wire::protocol::Operation;
+use crate::protocol::Operation;
+use crate::protocol::operation::is_fault;
 use rumormill_core::Strategy;
 
 /// Returns the hint that suggests the user's next step. Hints are shown only for the default preset with

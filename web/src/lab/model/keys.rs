@@ -5,7 +5,7 @@ use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::model::faults::{self, Fault};
 use crate::lab::model::state::View;
 use crate::lab::model::zoom::Zoom;
-use crate::lab::wire::protocol::Operation;
+use crate::protocol::Operation;
 
 /// The `id` of the cluster diagram's canvas. While it has the focus, the arrow keys select other nodes.
 pub const RING_ID: &str = "ring";
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn fault_shortcuts_work_in_every_applicable_state() {
-        use crate::lab::wire::protocol::{Mark, NodeState};
+        use crate::protocol::{Mark, NodeState};
         let (mut view, _) = View::new();
         view.dispatch(Action::Select(Some(0)));
         for state in [NodeState::Alive, NodeState::Paused, NodeState::Down, NodeState::Left] {

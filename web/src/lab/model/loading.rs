@@ -2,17 +2,17 @@
 //! recordings.
 
 use crate::browser::files::Given;
+use crate::handoff::Handoff;
+use crate::lab::link::{Opened, Recipe};
 use crate::lab::model::action::{Action, ViewKind};
-use crate::lab::model::handoff::Handoff;
 use crate::lab::model::log::Log;
 use crate::lab::model::presets::{self, REAL_TIME};
 use crate::lab::model::state::{LinkNote, OWN, View};
 use crate::lab::model::views::RING_NODES_MAX;
-use crate::lab::wire::protocol::{Command, Operation, ViewData};
-use crate::lab::wire::recording_summary::RecordingSummary;
-use crate::lab::wire::series::Series;
-use crate::lab::wire::setup::Setup;
-use crate::share::link::{Opened, Recipe};
+use crate::protocol::recording_summary::RecordingSummary;
+use crate::protocol::series::Series;
+use crate::protocol::{Command, Operation, ViewData};
+use crate::setup::Setup;
 use std::rc::Rc;
 
 impl View {

@@ -2,8 +2,8 @@
 //! seek, the worker sends some events again. They replace the stored entries in the same time interval, and
 //! later entries are kept.
 
-use crate::lab::wire::protocol::Branch;
-use crate::ui::event_text::{Filter, Line, Topic, gathered};
+use crate::protocol::Branch;
+use crate::protocol::event_text::{Filter, Line, Topic, gathered};
 
 /// Maximum number of entries in each list of an event log. Highlighted events and other events are separate
 /// lists.

@@ -8,7 +8,6 @@ pub mod faults;
 pub mod settings_sync;
 pub mod log;
 pub mod guide;
-pub mod handoff;
 pub mod apply_frame;
 pub mod keys;
 pub mod meter;

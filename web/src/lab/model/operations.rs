@@ -5,7 +5,7 @@ use crate::lab::model::action::{QuickAction, Side, ViewKind};
 use crate::lab::model::faults::{Effect, Fault};
 use crate::lab::model::presets::{REAL_TIME, SLOW};
 use crate::lab::model::state::View;
-use crate::lab::wire::protocol::{Command, Detail, Flight, Frame, MessageRef, NodeState, Operation};
+use crate::protocol::{Command, Detail, Flight, Frame, MessageRef, NodeState, Operation};
 use rumormill_core::Strategy;
 
 const UNCHANGEABLE: &str = "Recordings are read-only. Use the Lab to write or to inject faults.";

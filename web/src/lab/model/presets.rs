@@ -3,9 +3,9 @@
 
 use crate::draw::views::ViewKind;
 use crate::lab::model::pace::SPEED_DEFAULT;
-use crate::lab::wire::operation::even_zones;
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, LimiterKind, Setup, Variation};
+use crate::protocol::Operation;
+use crate::protocol::operation::even_zones;
+use crate::setup::{Field, LimiterKind, Setup, Variation};
 use rumormill_core::{Mode, Strategy};
 use std::sync::LazyLock;
 
@@ -339,10 +339,8 @@ fn thousand() -> Preset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::simulation::worker::SimWorker;
-    use crate::lab::wire::protocol::{
-        Command, Frame, MatrixCell, Report, ReportOptions, Text, ViewData, ViewRequest,
-    };
+    use crate::protocol::{Command, Frame, MatrixCell, Report, ReportOptions, Text, ViewData, ViewRequest};
+    use crate::worker::simulation::worker::SimWorker;
     use rumormill_core::Status;
 
     fn played(preset: Preset, seconds: u64) -> Frame {

@@ -3,7 +3,7 @@
 use crate::lab::model::action::{Action, Side, ViewQuery};
 use crate::lab::model::state::View;
 use crate::lab::model::story::Move;
-use crate::lab::wire::protocol::Command;
+use crate::protocol::Command;
 
 impl View {
     /// Selects a node, or clears the selection.
@@ -94,7 +94,7 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::setup::Edit;
+    use crate::setup::Edit;
 
     #[test]
     fn back_closes_most_recent_panel() {
@@ -127,9 +127,9 @@ mod tests {
     fn smaller_run_keeps_only_valid_selection() {
         let (mut view, _) = View::new();
         view.dispatch(Action::Select(Some(30)));
-        view.dispatch(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "35".into())));
+        view.dispatch(Action::Edit(Edit::Type(crate::setup::Field::Nodes, "35".into())));
         assert_eq!(view.selected, Some(30));
-        view.dispatch(Action::Edit(Edit::Type(crate::lab::wire::setup::Field::Nodes, "20".into())));
+        view.dispatch(Action::Edit(Edit::Type(crate::setup::Field::Nodes, "20".into())));
         assert_eq!(view.selected, None);
     }
 }

@@ -2,8 +2,8 @@
 //! so they depend on the time and on which alternative history is being played.
 
 use crate::lab::model::state::View;
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::Field;
+use crate::protocol::Operation;
+use crate::setup::Field;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 

@@ -1,6 +1,6 @@
 //! Remembers the values that the settings panel had during a simulation, so that a seek can restore them.
 
-use crate::lab::wire::setup::Setup;
+use crate::setup::Setup;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 

@@ -11,16 +11,16 @@ use crate::lab::model::status::ClusterStatus;
 use crate::lab::model::story_state::Story;
 use crate::lab::model::time_scale::scale_us;
 use crate::lab::model::zoom::TimeRange;
-use crate::lab::wire::paths::PathSymbols;
-use crate::lab::wire::protocol::{
+use crate::protocol::event_text::{Filter, Line};
+use crate::protocol::paths::PathSymbols;
+use crate::protocol::recording_summary::{RecordingSummary, format_time};
+use crate::protocol::series::Series;
+use crate::protocol::{
     Branch, Command, Detail, Mark, MessageLine, MessageRef, Operation, Row, Sent, Spread, Totals, ViewData,
     WriteLine,
 };
-use crate::lab::wire::recording_summary::{RecordingSummary, format_time};
-use crate::lab::wire::series::Series;
-use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::runs::Plan;
-use crate::ui::event_text::{Filter, Line};
+use crate::setup::{Errors, Field, Setup};
+use crate::worker::batch::Plan;
 use rumormill_sim::Scenario;
 use std::rc::Rc;
 

@@ -1,16 +1,16 @@
 use super::*;
 use crate::browser::files::Given;
 use crate::draw::nodes::WriteState;
+use crate::lab::link::{Shared, read, write};
 use crate::lab::model::action::{QuickAction, ViewQuery};
 use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
 use crate::lab::model::log::LINES_MAX;
-use crate::lab::simulation::worker::SimWorker;
-use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Report};
-use crate::lab::wire::setup::{Edit, LimiterKind};
-use crate::replay::worker::Player;
-use crate::share::link::{Shared, read, write};
-use crate::ui::event_text::Topic;
+use crate::protocol::event_text::Topic;
+use crate::protocol::{Flight, Frame, Mark, NodeState, Report};
+use crate::setup::{Edit, LimiterKind};
+use crate::worker::recording::worker::Player;
+use crate::worker::simulation::worker::SimWorker;
 use rumormill_core::Strategy;
 use std::cell::Cell;
 

@@ -1,8 +1,8 @@
 //! The one-line cluster status that is shown above the Lab and announced to screen readers.
 
 use crate::format::group;
-use crate::lab::wire::paths::paths_cut_words;
-use crate::lab::wire::protocol::Spread;
+use crate::protocol::Spread;
+use crate::protocol::paths::paths_cut_words;
 use crate::ui::Tone;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

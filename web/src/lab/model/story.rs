@@ -7,7 +7,7 @@ use crate::lab::model::presets::{self, REAL_TIME, SLOW};
 use crate::lab::model::state::View;
 pub use crate::lab::model::story_state::Move;
 use crate::lab::model::story_state::{Phase, Story};
-use crate::lab::wire::protocol::{Command, Operation};
+use crate::protocol::{Command, Operation};
 use crate::route::{Route, Section};
 use rumormill_core::Strategy;
 

@@ -1,7 +1,7 @@
 //! Computes the time bar's scale, its labels, and the marks that show where alternative histories begin.
 
 use crate::format::seconds;
-use crate::lab::wire::protocol::Branch;
+use crate::protocol::Branch;
 
 /// The durations that the time bar can span, in seconds. Fixed steps keep it from rescaling continuously
 /// during playback.

@@ -4,7 +4,7 @@
 use crate::format::group;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::state::{ROWS_PER_PAGE, View};
-use crate::lab::wire::protocol::{MATRIX_NODES_MAX, ReportOptions, ViewData, ViewRequest};
+use crate::protocol::{MATRIX_NODES_MAX, ReportOptions, ViewData, ViewRequest};
 use rumormill_core::{Strategy, sort::sort};
 
 /// Above this node count, a grid is more readable than a ring.
@@ -212,8 +212,8 @@ pub(in crate::lab) fn no_write(recorded: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::lab::model::action::Action;
-    use crate::lab::wire::protocol::Command;
-    use crate::lab::wire::setup::Edit;
+    use crate::protocol::Command;
+    use crate::setup::Edit;
 
     fn looked(view: &mut View, view_kind: ViewKind) -> ViewRequest {
         match view.dispatch(Action::ViewKind(view_kind)).pop() {

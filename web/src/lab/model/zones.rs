@@ -5,7 +5,7 @@ use crate::draw::layout::Point;
 use crate::draw::zones::{Discs, Outlier, Zones};
 use crate::format::{nodes, span};
 use crate::lab::model::state::View;
-use crate::lab::wire::protocol::Operation;
+use crate::protocol::Operation;
 
 /// A node that is dragged out of its zone gains `RADIUS_US` of latency for each zone radius of distance, up
 /// to `AWAY_MAX_US`.
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn dragged_node_stays_at_drop_position() {
         let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
-        pair.dispatch(Action::Do(crate::lab::wire::operation::even_zones(2, 50)));
+        pair.dispatch(Action::Do(crate::protocol::operation::even_zones(2, 50)));
         pair.play_to(100_000);
         let (discs, before) = pair.view.zones(None).lay_out(size);
         for (to, expected) in [(far, far), (discs.centers[1], before.nodes[30]), (far, far)] {

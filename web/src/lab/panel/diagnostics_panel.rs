@@ -2,7 +2,7 @@
 
 use crate::format::{group, seconds};
 use crate::lab::panel::node_state::belief_cell;
-use crate::lab::wire::diagnostics::{ProbeLine, StatusGroup, SuspicionLine, Timers};
+use crate::protocol::diagnostics::{ProbeLine, StatusGroup, SuspicionLine, Timers};
 use rumormill_core::NodeId;
 use yew::prelude::*;
 

@@ -3,7 +3,7 @@
 use crate::lab::model::action::Action;
 use crate::lab::model::state::View;
 use crate::lab::panel::home_panel::back;
-use crate::ui::event_text::Topic;
+use crate::protocol::event_text::Topic;
 use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
 use yew::prelude::*;
 

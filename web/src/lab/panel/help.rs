@@ -5,7 +5,7 @@ use crate::lab::model::faults::FAULTS;
 use crate::lab::model::keys::{HELP, REPLAY_HELP};
 use crate::lab::model::state::View;
 use crate::lab::picture::legend::{legend, path_legend};
-use crate::lab::wire::paths::PathSymbols;
+use crate::protocol::paths::PathSymbols;
 use crate::ui::{Check, Dialog, key_list};
 use yew::prelude::*;
 

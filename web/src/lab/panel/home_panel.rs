@@ -4,8 +4,8 @@
 use crate::compare::cases;
 use crate::lab::model::action::{Action, QuickAction, Side};
 use crate::lab::model::presets;
-use crate::lab::wire::setup::{Errors, Field, Setup};
 use crate::route::{Route, Section};
+use crate::setup::{Errors, Field, Setup};
 use crate::ui::settings::Form;
 use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, Tone};
 use yew::prelude::*;

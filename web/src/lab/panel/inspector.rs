@@ -8,10 +8,8 @@ use crate::lab::model::views::no_write;
 use crate::lab::panel::diagnostics_panel;
 use crate::lab::panel::node_actions::{buttons, node_actions};
 use crate::lab::panel::node_state::{state_tone, state_word};
-use crate::lab::wire::protocol::{
-    Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals,
-};
-use crate::replay::inspector::recorded_details;
+use crate::lab::panel::recorded_node::recorded_details;
+use crate::protocol::{Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals};
 use crate::ui::{Badge, Button, Check, Column, Empty, Fact, IconName, Panel, Table, Tone, close, fact_list};
 use rumormill_core::{LimiterConfig, Status};
 use yew::prelude::*;

@@ -4,7 +4,7 @@ use crate::format::{bytes, seconds};
 use crate::lab::model::action::Action;
 use crate::lab::model::state::View;
 use crate::lab::panel::inspector::carried_words;
-use crate::lab::wire::protocol::MessageLine;
+use crate::protocol::MessageLine;
 use crate::ui::{Button, ButtonKind, Empty, IconName, Panel, close, fact_list, message_ends};
 use rumormill_core::event::Fate;
 use yew::prelude::*;
@@ -69,7 +69,7 @@ fn fate(line: &MessageLine, now_us: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::protocol::Flight;
+    use crate::protocol::Flight;
     use rumormill_core::{Cause, MessageKind};
 
     #[test]

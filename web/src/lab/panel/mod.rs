@@ -15,3 +15,7 @@ pub mod settings_panel;
 pub mod story_panel;
 pub mod time_bar;
 pub mod view_options;
+pub mod sweep;
+pub mod recording_panel;
+pub mod recording_timeline;
+pub mod recorded_node;

@@ -4,7 +4,7 @@ use crate::browser::element;
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::faults::{FAULTS, Fault};
 use crate::lab::model::keys::OTHER_ID;
-use crate::lab::wire::protocol::NodeState;
+use crate::protocol::NodeState;
 use crate::ui::{Button, ButtonKind};
 use yew::prelude::*;
 

@@ -3,7 +3,7 @@
 use crate::draw::layout::Point;
 use crate::draw::nodes::{Node, WriteState};
 use crate::draw::symbols::node_symbol;
-use crate::lab::wire::protocol::{Mark, NodeState};
+use crate::protocol::{Mark, NodeState};
 use crate::ui::Tone;
 use rumormill_core::Status;
 use yew::prelude::*;

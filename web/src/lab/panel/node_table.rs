@@ -5,7 +5,7 @@ use crate::lab::model::action::Action;
 use crate::lab::model::faults::FAULTS;
 use crate::lab::model::state::View;
 use crate::lab::panel::node_state::{belief_cell, state_shape};
-use crate::lab::wire::protocol::Row;
+use crate::protocol::Row;
 use crate::ui::{Button, Column, RowField, Table};
 use rumormill_core::Status;
 use yew::prelude::*;

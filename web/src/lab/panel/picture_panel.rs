@@ -7,7 +7,7 @@ use crate::format::nodes;
 use crate::lab::model::action::ViewKind;
 use crate::lab::model::keys::RING_ID;
 use crate::lab::picture::legend::{legend, matrix_legend, path_legend, writes_legend};
-use crate::lab::wire::paths::PathSymbols;
+use crate::protocol::paths::PathSymbols;
 use yew::prelude::*;
 
 /// A mouse or touch event.

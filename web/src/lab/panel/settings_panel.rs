@@ -3,7 +3,7 @@
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
 use crate::lab::panel::home_panel::back;
-use crate::lab::wire::setup::{Edit, Errors, Field, Setup, Variation};
+use crate::setup::{Edit, Errors, Field, Setup, Variation};
 use crate::ui::settings::{Form, fieldset};
 use crate::ui::{Button, ButtonKind, Check, IconName, Notice, Panel, SelectField, Tone};
 use yew::prelude::*;

@@ -6,7 +6,7 @@ use crate::lab::model::action::Action;
 use crate::lab::model::state::View;
 use crate::lab::panel::home_panel::back;
 use crate::lab::picture::theory_line::TheoryLine;
-use crate::lab::wire::protocol::{Sent, Totals};
+use crate::protocol::{Sent, Totals};
 use crate::ui::{Fact, Panel, fact_list};
 use yew::prelude::*;
 

@@ -5,8 +5,8 @@ use crate::format::counted;
 use crate::lab::model::action::{Action, ViewKind};
 use crate::lab::model::state::View;
 use crate::lab::model::state::WINDOWS;
-use crate::lab::wire::operation::even_zones;
-use crate::ui::{Choice, Segmented, Select};
+use crate::protocol::operation::even_zones;
+use crate::ui::{Choice, Segmented, Select, view_select};
 use yew::prelude::*;
 
 /// Renders the view selector and the current view's options, in the top right corner of the cluster diagram.
@@ -23,31 +23,7 @@ pub(in crate::lab) fn options(view: &View, on: &Callback<Action>) -> Html {
                 { track_selector("by-write", view.write.map(|number| number.to_string()), view.write_choices(),
                     on.reform(|number: String| Action::ByWrite(number.parse().ok()))) }
             }
-            { views("view", view.view_kind_shown(), view.has_tree(), false, on.reform(Action::ViewKind)) }
-        </>
-    }
-}
-
-/// Renders the view selector. The tree view is offered only if `has_tree` is set.
-pub(crate) fn views(
-    id: &'static str,
-    shown: ViewKind,
-    has_tree: bool,
-    is_live: bool,
-    on: Callback<ViewKind>,
-) -> Html {
-    let is_there = |view_kind: &ViewKind| match view_kind {
-        ViewKind::Tree => has_tree,
-        _ => !is_live || view_kind.is_live(),
-    };
-    let options = ViewKind::all().filter(is_there);
-    let options =
-        options.map(|view_kind| (view_kind.as_str().into(), view_kind.title().into())).collect::<Vec<_>>();
-    html! {
-        <>
-            <label class="sr-only" for={id}>{ "View" }</label>
-            <Select testid={id} {id} value={shown.as_str()} {options}
-                onchange={on.reform(|word: String| ViewKind::parse(&word).unwrap_or_default())} />
+            { view_select("view", view.view_kind_shown(), view.has_tree(), false, on.reform(Action::ViewKind)) }
         </>
     }
 }

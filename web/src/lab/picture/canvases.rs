@@ -9,9 +9,9 @@ use crate::lab::model::state::View;
 use crate::lab::picture::chart::{self, Chart};
 use crate::lab::picture::theory_line::TheoryLine;
 use crate::lab::picture::{input, lanes, matrix_scene::MatrixScene, partitions};
-use crate::lab::wire::paths::Path;
-use crate::lab::wire::protocol::{Frame, Matrix, Operation, ViewData};
-use crate::runs::Band;
+use crate::protocol::paths::Path;
+use crate::protocol::{Frame, Matrix, Operation, ViewData};
+use crate::worker::batch::Band;
 use yew::NodeRef;
 
 #[derive(Debug, Default)]

@@ -10,11 +10,11 @@ use crate::format::group;
 use crate::lab::model::state::View;
 use crate::lab::model::zoom::TimeRange;
 use crate::lab::picture::theory_line::TheoryLine;
-use crate::lab::wire::operation::{is_fault, name};
-use crate::lab::wire::protocol::Sample;
-use crate::lab::wire::recording_summary::{Incident, format_time};
-use crate::lab::wire::series::Series;
-use crate::runs::Band;
+use crate::protocol::Sample;
+use crate::protocol::operation::{is_fault, name};
+use crate::protocol::recording_summary::{Incident, format_time};
+use crate::protocol::series::Series;
+use crate::worker::batch::Band;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Chart<'a> {

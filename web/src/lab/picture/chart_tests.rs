@@ -1,5 +1,5 @@
 use super::*;
-use crate::lab::wire::protocol::Operation;
+use crate::protocol::Operation;
 
 fn series(points: &[(u64, u32)], operations: &[(u64, Operation)]) -> Series {
     let mut series = Series::default();

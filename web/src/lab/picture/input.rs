@@ -6,7 +6,7 @@ use crate::draw::layout::{Layout, Point};
 use crate::draw::nodes::{Message, Node, State, WriteState};
 use crate::draw::scene::Scene;
 use crate::lab::model::state::View;
-use crate::lab::wire::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
+use crate::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
 use rumormill_core::Status;
 
 /// Builds the input for laying out the cluster diagram. If the user is dragging a node, `moving` is the

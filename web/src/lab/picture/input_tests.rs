@@ -1,10 +1,8 @@
 use super::*;
 use crate::draw::shapes::{Color, Ink, Layer, Shapes};
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Figure, scene::Hit, views::ViewKind};
-use crate::lab::{
-    picture::partitions,
-    wire::paths::{Path, PathState},
-};
+use crate::lab::picture::partitions;
+use crate::protocol::paths::{Path, PathState};
 
 fn flight(from: u16, to: u16, payload: bool, lost: bool) -> Flight {
     Flight { from, to, sent_us: 1_000, travels_us: 100, payload, lost, id: 7 }

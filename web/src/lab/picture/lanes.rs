@@ -2,7 +2,7 @@
 
 use crate::draw::nodes::{State, WriteState};
 use crate::draw::sequence_diagram::{Diagram, Lane, Message, Phase};
-use crate::lab::wire::protocol::{Flight, Frame, Mark, Operation};
+use crate::protocol::{Flight, Frame, Mark, Operation};
 use rumormill_core::Status;
 
 #[derive(Clone, Copy, Debug)]
@@ -114,7 +114,7 @@ fn phases(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::protocol::NodeState;
+    use crate::protocol::NodeState;
 
     const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
 

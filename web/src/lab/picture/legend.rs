@@ -3,7 +3,7 @@
 use crate::draw::nodes::{State, WriteState};
 use crate::draw::shapes::{Color, Ink};
 use crate::draw::symbols::{self, Symbol};
-use crate::lab::wire::paths::PathSymbols;
+use crate::protocol::paths::PathSymbols;
 use yew::Html;
 
 /// Renders all node and message symbols, or only the common ones.

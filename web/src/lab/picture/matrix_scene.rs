@@ -6,7 +6,7 @@ use crate::draw::layout::Point;
 use crate::draw::nodes::{Node, State, WriteState, nodes};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::format::seconds;
-use crate::lab::wire::protocol::{Mark, Matrix, MatrixCell, WriteLine};
+use crate::protocol::{Mark, Matrix, MatrixCell, WriteLine};
 use rumormill_core::Status;
 
 /// The input for drawing the matrix view, which has one row per node and one column per member or write.
@@ -207,7 +207,7 @@ fn short(key: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::protocol::NodeState;
+    use crate::protocol::NodeState;
 
     const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
     const DOWN: Mark = Mark { state: NodeState::Down, write: WriteState::Lacks };

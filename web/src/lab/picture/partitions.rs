@@ -3,8 +3,8 @@
 
 use crate::draw::layout::{Layout, Point, Shape};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
-use crate::lab::wire::paths::{Path, PathState};
-use crate::lab::wire::protocol::Frame;
+use crate::protocol::Frame;
+use crate::protocol::paths::{Path, PathState};
 
 pub fn layers(layout: &Layout, frame: &Frame) -> Vec<Layer> {
     let mut layers = cut_marks(layout, &frame.groups);

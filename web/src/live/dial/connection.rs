@@ -1,7 +1,7 @@
 //! The state machine of the connection to the connected node: dialling, reconnect backoff and timeouts. It
 //! uses no socket, clock or random number generator; the caller passes in the time and the random values.
 
-use crate::live::dial::address::NodeAddress;
+use crate::address::NodeAddress;
 use crate::live::dial::failure::{Challenge, Failure, Probe};
 
 /// Initial reconnect delay, in milliseconds. It is short, so that a restarted node reappears promptly.
@@ -297,7 +297,7 @@ fn wait_ms(attempt: u32, is_persistent: bool, random: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::dial::address::PageOrigin;
+    use crate::address::PageOrigin;
 
     fn address() -> NodeAddress {
         NodeAddress::parse("127.0.0.1:9100", PageOrigin::Plain).expect("a valid address")

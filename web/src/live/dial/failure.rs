@@ -1,7 +1,7 @@
 //! Classifies connection failures, and describes each one with advice for the user. This module performs
 //! no I/O.
 
-use super::address::NodeAddress;
+use crate::address::NodeAddress;
 use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_core::CloseCode;
 
@@ -252,7 +252,7 @@ fn closed(label: &str, code: u16, reason: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::dial::address::PageOrigin;
+    use crate::address::PageOrigin;
 
     fn explain(failure: &Failure, address: &str) -> String {
         failure.explain(

@@ -1,8 +1,8 @@
 //! The shell commands that the dashboard suggests. Addresses come from links and cluster names come from
 //! servers, so every argument is quoted.
 
-use super::address::NodeAddress;
 use super::failure::Challenge;
+use crate::address::NodeAddress;
 
 /// The cluster name that the CLI assumes.
 const DEFAULT_CLUSTER: &str = "rumormill";
@@ -42,7 +42,7 @@ fn quoted(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::dial::address::PageOrigin;
+    use crate::address::PageOrigin;
 
     #[test]
     fn arguments_are_quoted() {

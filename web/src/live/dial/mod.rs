@@ -1,7 +1,6 @@
 //! Connection policy: addresses, credentials, reconnect backoff, failover and error descriptions. The
 //! submodules use no browser APIs, except for `credentials`, which stores the tokens.
 
-pub mod address;
 pub mod connection;
 pub mod credentials;
 pub mod failover;
@@ -10,7 +9,7 @@ pub mod hints;
 pub mod recents;
 pub mod token;
 
-use address::{AddressError, NodeAddress, PageOrigin};
+use crate::address::{AddressError, NodeAddress, PageOrigin};
 
 /// Parses a node address that the user typed or a node advertised, applying the restrictions of this
 /// page's origin.

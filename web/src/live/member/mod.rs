@@ -9,9 +9,9 @@ mod clock;
 pub mod driver;
 pub mod machine;
 pub mod protocol;
-mod tab;
+pub(super) mod tab;
 mod panel;
 pub mod room;
 
 pub(super) use panel::BrowserNodePanel;
-pub(super) use tab::{BrowserNode, WorkerEvent};
+pub(super) use tab::BrowserNode;

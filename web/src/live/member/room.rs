@@ -2,7 +2,7 @@
 //! screen turns green when its store changes.
 
 use super::protocol::{LastChange, MemberStatus};
-use super::{BrowserNode, WorkerEvent};
+use super::tab::{BrowserNode, WorkerEvent};
 use crate::browser::http::{self, Response};
 use crate::browser::page;
 use crate::browser::time::{Timeout, random_u32};

@@ -2,12 +2,12 @@
 //! configuration and data, and the measured latency. A real network can behave differently from this model.
 
 use crate::format::counted;
-use crate::lab::model::handoff::Handoff;
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
+use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::values::parts;
-use crate::runs::band::median;
+use crate::protocol::Operation;
+use crate::setup::{Field, NODES_MAX, Setup, Variation};
+use crate::worker::batch::band::median;
 use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;

@@ -8,7 +8,6 @@ use crate::live::model::queries::Details;
 use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
 use crate::live::model::state::{SeenMember, View};
-use crate::live::model::zones::zone;
 use rumormill_api::{CapacityLevel, MemberView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::ordered::Map;
@@ -268,6 +267,13 @@ fn sync_status(member: &MemberView, queried: Option<StoreSample<'_>>, view: &Vie
         writes if writes > own.version => SyncStatus::Ahead(writes - own.version),
         _ => SyncStatus::Diverged,
     }
+}
+
+/// The zone tag that is assumed until the connected node reports its configured one.
+const ZONE_TAG: &str = "zone";
+
+pub fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
+    member.tags.get(view.queries.zone_tag.as_deref().unwrap_or(ZONE_TAG)).map_or("", String::as_str)
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use crate::live::model::lost_writes::LostWrites;
 use crate::live::model::propagation::Propagation;
 use crate::live::model::replay::Gathering;
 use crate::live::model::replicas::Replicas;
-use crate::live::model::state::View;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
@@ -52,6 +51,22 @@ pub struct Demand<'a> {
     pub propagation: bool,
     /// The key whose versions are queried.
     pub key: Option<&'a str>,
+}
+
+/// The state of the cluster that determines which queries are due.
+#[derive(Debug)]
+pub struct Cluster<'a> {
+    /// The connected node.
+    pub own: &'a NodeId,
+    /// The members that can be expected to respond, including the connected node.
+    pub members: Vec<&'a MemberView>,
+    /// Whether the connected node records facts.
+    pub has_facts: bool,
+    /// Whether the dashboard still lists members that the connected node has purged.
+    pub has_purged_members: bool,
+    pub events: &'a EventLog,
+    /// The time on the connected node's clock, in microseconds.
+    pub clock_us: u64,
 }
 
 /// The fields of a member's status that the dashboard displays.
@@ -150,15 +165,15 @@ impl Queries {
     }
 
     /// Returns the queries that are due at `now_ms`.
-    pub fn due(&mut self, view: &View, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
-        let Some(own) = view.node() else { return Vec::new() };
-        let members: Vec<&MemberView> = view.queryable().collect();
+    pub fn due(&mut self, cluster: &Cluster<'_>, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
+        let own = cluster.own;
+        let members = &cluster.members;
         let sweep_ms = members.len() as u64 * PER_MEMBER_MS;
-        self.select(view, demand, sweep_ms.max(REPORT_MS), now_ms);
+        self.select(cluster, demand, sweep_ms.max(REPORT_MS), now_ms);
         let mut due = Vec::new();
         if let Some(after_us) = self.backfill_after_us.take() {
             due.push((Query::Events(after_us), 0));
-            due.extend(view.has_facts().then_some((Query::Facts(after_us), 0)));
+            due.extend(cluster.has_facts.then_some((Query::Facts(after_us), 0)));
         }
         // The instance list can be large, and is always sent whole.
         let instances_ms = FAST_MS.max(self.instances.as_ref().map_or(0, Vec::len) as u64);
@@ -170,7 +185,7 @@ impl Queries {
         due.extend(oldest.map(|(source, member)| (Query::Incidents(source, member.id.clone()), TIMEOUT_MS)));
         due.extend(self.lost_writes.former().map(|writer| (Query::Received(writer.clone()), FAST_MS)));
         // Updates do not report purged members, but the node's member list reveals them.
-        due.extend((view.known() < view.members.len()).then(|| (Query::Report(own.clone()), REPORT_MS)));
+        due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
         let is_awaited = |id: &NodeId| {
             demand.propagation && self.propagation.as_ref().is_some_and(|it| it.is_due(id, now_ms))
         };
@@ -199,18 +214,18 @@ impl Queries {
 
     /// Updates the key whose versions are queried, and the write whose propagation is queried. A write is
     /// tracked for at least `hold_ms`, so that a busy cluster does not restart the queries continuously.
-    fn select(&mut self, view: &View, demand: Demand<'_>, hold_ms: u64, now_ms: u64) {
+    fn select(&mut self, cluster: &Cluster<'_>, demand: Demand<'_>, hold_ms: u64, now_ms: u64) {
         let is_other_key = self.replicas.as_ref().map(|replicas| replicas.key.as_str()) != demand.key;
         if is_other_key {
             self.replicas = demand.key.map(|key| Replicas::new(key.to_owned()));
             self.abandon(&|query| matches!(query, Query::Versions(_)));
         }
-        let change = view.events.latest_change(demand.key);
+        let change = cluster.events.latest_change(demand.key);
         let (write, tracked) = (change.and_then(|row| row.write.as_ref()), self.propagation.as_ref());
         let is_held = !is_other_key && tracked.is_some_and(|it| now_ms < it.since_ms + hold_ms);
         if !is_held && write != tracked.map(|it| &it.write) {
             self.propagation = change.zip(write).map(|(row, write)| {
-                let is_recent = view.node_clock_us(now_ms) < row.at_us + ANIMATED_FOR_US;
+                let is_recent = cluster.clock_us < row.at_us + ANIMATED_FOR_US;
                 Propagation::new(row.subject.clone(), write.clone(), is_recent, now_ms)
             });
             self.abandon(&|query| matches!(query, Query::Arrival(_)));

@@ -3,7 +3,7 @@
 //! module performs no I/O.
 
 use crate::format::counted;
-use crate::replay::file::{NodeFacts, lines};
+use crate::worker::recording::file::{NodeFacts, lines};
 use rumormill_api::{FactList, PastView};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
@@ -228,7 +228,7 @@ mod tests {
 
         let lines = gathering.recording("demo", &id("n1")).expect("two members returned records");
         assert!(lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, 2 members"), "{lines}");
-        let facts = crate::replay::file::read(lines.as_bytes()).expect("a valid recording").facts;
+        let facts = crate::worker::recording::file::read(lines.as_bytes()).expect("a valid recording").facts;
         let [NodeFacts { node, facts }] = facts.as_slice() else { panic!("only n3 has facts: {facts:?}") };
         assert_eq!(
             (node.as_str(), facts.records[0].at.as_micros(), facts.evicted_us),

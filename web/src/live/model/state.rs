@@ -3,7 +3,7 @@
 
 use crate::live::model::events::EventLog;
 use crate::live::model::flash::{Flash, flashes};
-use crate::live::model::queries::{Demand, IDS_FROM, Outgoing, Queries};
+use crate::live::model::queries::{Cluster, Demand, IDS_FROM, Outgoing, Queries};
 use crate::live::model::rates::RateSeries;
 use crate::live::model::requests::Requests;
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
@@ -130,8 +130,17 @@ impl View {
 
     /// Returns the queries that are due for the displayed data.
     pub fn due_queries(&mut self, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
+        let Some(status) = &self.status else { return Vec::new() };
         let mut queries = std::mem::take(&mut self.queries);
-        let due = queries.due(self, demand, now_ms);
+        let cluster = Cluster {
+            own: &status.node,
+            members: self.queryable().collect(),
+            has_facts: self.has_facts(),
+            has_purged_members: self.known() < self.members.len(),
+            events: &self.events,
+            clock_us: self.node_clock_us(now_ms),
+        };
+        let due = queries.due(&cluster, demand, now_ms);
         self.queries = queries;
         due
     }
@@ -220,7 +229,7 @@ impl View {
             (before.is_some(), before.is_some_and(|it| it.node == status.node));
         if !is_same_node || before.is_some_and(|before| before.generation != status.generation) {
             let mut queries = std::mem::take(&mut self.queries);
-            queries.lost_writes.on_switch(self);
+            queries.lost_writes.on_switch(|key| self.entries_of(key).next().cloned());
             self.queries = if is_same_cluster { queries.for_another_node() } else { Queries::default() };
             // The new node or generation may be missing writes that the previous one acknowledged.
             self.requests.remove_succeeded();

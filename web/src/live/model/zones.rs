@@ -3,21 +3,13 @@
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
 use crate::live::model::lab_copy::round_trips;
-use crate::live::model::members::MemberRow;
+use crate::live::model::members::{MemberRow, zone};
 use crate::live::model::state::View;
-use crate::runs::band::median;
-use rumormill_api::MemberView;
+use crate::worker::batch::band::median;
 use rumormill_core::sort::sort;
-
-/// The zone tag that is assumed until the connected node reports its configured one.
-const TAG: &str = "zone";
 
 /// Number of recent round trips to a zone from which the displayed median is computed.
 const TRIPS_MAX: usize = 15;
-
-pub fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
-    member.tags.get(view.queries.zone_tag.as_deref().unwrap_or(TAG)).map_or("", String::as_str)
-}
 
 pub fn are_several(view: &View) -> bool {
     let mut zones = view.members().map(|member| zone(member, view));
@@ -56,12 +48,13 @@ mod tests {
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::graph::input::tree_of_strategy;
     use crate::live::model::members::rows;
+    use rumormill_api::MemberView;
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
     fn zone_round_trip_time_uses_only_alive_members() {
         let far =
-            |name, status| MemberView { tags: [(TAG.into(), "us".into())].into(), ..member(name, status) };
+            |name, status| MemberView { tags: [("zone".into(), "us".into())].into(), ..member(name, status) };
         let mut view = View::default();
         view.apply(
             snapshot(1, status("a", 1), vec![own("a"), far("b", Status::Down), far("c", Status::Alive)]),

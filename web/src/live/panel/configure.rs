@@ -2,11 +2,11 @@
 //! node is sent only the changed fields. If all members are updated, they are sent every gossip setting in
 //! the form.
 
-use crate::lab::wire::setup::{Edit, Field, Setup};
 use crate::live::model::labels::short;
 use crate::live::msg;
 use crate::live::panel::cells;
 use crate::live::screen::Screen;
+use crate::setup::{Edit, Field, Setup};
 use crate::ui::settings::Form;
 use crate::ui::{Button, ButtonKind, Check, Dialog, TextField, use_latest};
 use rumormill_core::{NodeId, Tuning};
@@ -161,7 +161,7 @@ fn result(member: &NodeId, outcome: Option<&Result<(), String>>) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::wire::setup::LimiterKind;
+    use crate::setup::LimiterKind;
     use rumormill_core::{LimiterConfig, Mode, Strategy};
     use serde_json::json;
 

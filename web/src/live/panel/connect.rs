@@ -3,7 +3,7 @@
 
 use crate::browser::element;
 use crate::format::natural_order;
-use crate::live::component::Live;
+use crate::live::component::{ADDRESS_ID, Live};
 use crate::live::dial::connection::{Connection, Phase};
 use crate::live::model::labels::short;
 use crate::live::msg::Msg;
@@ -11,9 +11,6 @@ use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, Empty, IconName, Select, close};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
-
-/// The HTML `id` of the address field.
-pub(in crate::live) const ADDRESS_ID: &str = "live-address";
 
 /// The option value for "Other address" in the node selector.
 const OTHER: &str = "…";

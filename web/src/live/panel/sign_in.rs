@@ -1,7 +1,9 @@
 //! The form with which the user signs in to a cluster that has a key.
 
+use crate::address::NodeAddress;
 use crate::browser::{element, page};
-use crate::live::dial::{address::NodeAddress, failure::Challenge, hints, token};
+use crate::live::dial::failure::Challenge;
+use crate::live::dial::{hints, token};
 use crate::ui::{Button, ButtonKind, use_latest};
 use yew::prelude::*;
 

@@ -3,7 +3,7 @@
 use crate::format::when;
 use crate::live::api::{segment, use_get};
 use crate::live::model::diff::{self, Edit};
-use crate::live::model::link::Tab;
+use crate::live::model::link::{Link, Tab};
 use crate::live::model::values::{indented, parts, shown};
 use crate::live::panel::cells::{self, first_line, key_link, node_link, note};
 use crate::live::panel::confirm::Confirm;
@@ -93,7 +93,7 @@ pub(super) fn RecentChanges(ScreenProps { screen }: &ScreenProps) -> Html {
     let is_available = api.is_some();
     let list = use_get::<ChangeList>(api, route, screen.store_revision);
     let link = |label: &'static str, before_us| {
-        let link = crate::live::Link { before_us, ..screen.link.to(Tab::Events) };
+        let link = Link { before_us, ..screen.link.to(Tab::Events) };
         html! { <a class="live-more" href={link.href()}>{ label }</a> }
     };
     let (content, older) = match list.as_deref() {

@@ -2,13 +2,13 @@
 
 use super::matrix::matrix;
 use crate::draw::views::ViewKind;
-use crate::lab::panel::view_options::views;
 use crate::live::graph::{canvas::Graph, input::tree_of_strategy};
 use crate::live::model::link::Link;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::key_link;
 use crate::live::screen::Screen;
 use crate::ui::Button;
+use crate::ui::view_select;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -26,7 +26,7 @@ pub(in crate::live) fn topology(screen: &Rc<Screen>) -> Html {
         <section class="panel live-topology" aria-label="Topology" data-testid="live-topology">
             <header class="panel-head">
                 <p class="live-caption" data-testid="live-caption">{ caption(screen, kind) }</p>
-                { views("live-view", kind, has_tree, true, on_view) }
+                { view_select("live-view", kind, has_tree, true, on_view) }
                 <Button label="Open in the Lab" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
             </header>
             if kind == ViewKind::Matrix { { matrix(screen) } } else { <Graph screen={Rc::clone(screen)} view={kind} /> }

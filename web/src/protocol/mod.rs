@@ -1,0 +1,14 @@
+//! The data types exchanged between the UI and the Web Workers that run simulations and play recordings.
+
+pub mod operation;
+pub mod frame;
+pub mod diagnostics;
+pub mod paths;
+pub mod event_text;
+pub mod recording_summary;
+pub mod series;
+mod command;
+
+pub use command::*;
+pub use frame::*;
+pub use operation::Operation;

@@ -1,0 +1,6 @@
+//! The work that runs in Web Workers: one simulation, one recording, or a batch of simulations. It is
+//! independent of the UI.
+
+pub mod recording;
+pub mod simulation;
+pub mod batch;

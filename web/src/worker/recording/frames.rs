@@ -1,0 +1,384 @@
+//! Converts the state of a recording into `Frame` values, the display updates that the Lab's UI renders. Data
+//! that recordings do not contain is omitted.
+
+use super::cluster::CLOCKS_APART_US;
+use super::matching::Transfer;
+use super::missing_write;
+use super::replication::{Coverage, Receipt, TrackedWrite};
+use crate::draw::nodes::WriteState;
+use crate::protocol::Record;
+use crate::protocol::diagnostics::{StatusGroup, counted};
+use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX};
+use crate::protocol::{
+    Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, MATRIX_NODES_MAX, MEMBERS_SHOWN_MAX, Mark,
+    Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals, ReportOptions, Row, Spread, Text,
+    ViewData, ViewRequest, WriteLine,
+};
+use crate::worker::recording::playback::Recording;
+use crate::worker::simulation::frames::{FLIGHTS_MAX, STATUSES, most_suspected};
+use rumormill_core::store::Kind;
+use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
+
+impl Recording {
+    /// Builds a display update for the current playback position, with the data that `look` requests.
+    pub fn frame(&mut self, look: &ReportOptions) -> Frame {
+        let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.course()));
+        let write = self.write(look);
+        let mut flights: Vec<Flight> = self
+            .sent_since(0)
+            .filter(|(_, way)| way.ends_us > self.now_us)
+            .map(|(id, way)| flight(id, way))
+            .collect();
+        let unseen = flights.len().saturating_sub(FLIGHTS_MAX);
+        flights.drain(..unseen);
+        let mark = |(node, now): (u32, &super::cluster::NodeNow)| Mark {
+            state: now.state,
+            write: write.map_or(WriteState::Lacks, |write| self.write_state(write, node)),
+        };
+        let mut frame = Frame {
+            run: self.number,
+            now_us: self.now_us,
+            next_us: self.next_us(),
+            marks: (0..).zip(&self.cluster.nodes).map(mark).collect(),
+            groups: self.cluster.groups.clone(),
+            paths: self.cluster.paths().take(PATHS_MAX).collect(),
+            flights,
+            flights_unseen: unseen as u32,
+            landed: self.landed(look),
+            spread: self.spread(),
+            end_us: self.end_us(),
+            turned_us: self.turned_us.take(),
+            course,
+            ..Frame::default()
+        };
+        if look.text {
+            frame.text = Some(Box::new(self.text(look)));
+        }
+        frame
+    }
+
+    /// Returns the table of all nodes at the current playback position, for export.
+    pub fn record(&self) -> Record {
+        let suspected = self.cluster.suspected();
+        let row = |node: u32| self.row(node, &ReportOptions::default(), suspected[node as usize]);
+        let rows = (0..self.roster.names.len() as u32).map(row);
+        Record { now_us: self.now_us, rows: rows.collect(), ..Record::default() }
+    }
+
+    fn course(&self) -> BranchData {
+        let branch = Branch { name: "recording".into(), end_us: self.end_us(), ..Branch::default() };
+        let (samples, done) = (self.samples.clone(), self.operations.clone());
+        BranchData { branches: vec![branch], current: 0, samples, done }
+    }
+
+    /// Returns the write that the user selected in `look`, or else the latest write.
+    fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
+        let writes = self.writes();
+        let requested = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
+        requested.or_else(|| writes.last())
+    }
+
+    /// Returns the messages that may have been in flight during the `while_us` microseconds before the
+    /// playback position.
+    fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
+        let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.ways.longest_us));
+        self.ways.sent_between(from_us, self.now_us)
+    }
+
+    fn landed(&self, look: &ReportOptions) -> Vec<Flight> {
+        let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
+        let since_us = self.now_us.saturating_sub(*window_us);
+        let is_shown = |way: &Transfer| {
+            (since_us..=self.now_us).contains(&way.ends_us)
+                && lanes.contains(&way.from)
+                && lanes.contains(&way.to)
+        };
+        self.sent_since(*window_us)
+            .filter(|(_, way)| is_shown(way))
+            .map(|(id, way)| flight(id, way))
+            .collect()
+    }
+
+    fn spread(&self) -> Spread {
+        let cluster = &self.cluster;
+        let up = cluster.up();
+        let Some(write) = self.writes().last() else {
+            let (cut, paths_cut) = (cluster.is_parted(), cluster.paths_cut());
+            return Spread { up, cut, paths_cut, repairs: true, ..Spread::default() };
+        };
+        let holders: Vec<Receipt> = self.holders(write).collect();
+        let informed = holders.len() as u32;
+        // Report when the write reached all nodes only if every receiver was already being recorded when the
+        // write was made. A node that has restarted since then may also have received it in its earlier run.
+        let is_timed = |receipt: &Receipt| !matches!(self.replication.coverage[receipt.node as usize], Coverage::Complete { since_us } if since_us > write.at_us + CLOCKS_APART_US);
+        let is_complete = informed == up && write.is_recorded && holders.iter().all(is_timed);
+        Spread {
+            since_us: Some(write.at_us),
+            origin: write.node,
+            informed,
+            up,
+            complete_us: holders.iter().map(|receipt| receipt.at_us).max().filter(|_| is_complete),
+            hops: holders
+                .iter()
+                .map(|receipt| self.route(write, receipt.node).count() as u32)
+                .max()
+                .unwrap_or(0),
+            // A recording does not say whether the nodes' stores are equal, so the cluster counts as
+            // converged if all running nodes have every recent write.
+            converged: self.writes().iter().all(|write| self.informed(write) == up),
+            pending: false,
+            repairs: true,
+            cut: cluster.is_parted(),
+            paths_cut: cluster.paths_cut(),
+        }
+    }
+
+    fn text(&mut self, look: &ReportOptions) -> Text {
+        let lines = self.take_lines();
+        let nodes = self.roster.names.len() as u32;
+        let (first, count) = look.rows.unwrap_or((0, 0));
+        let rows = first..first.saturating_add(count).min(nodes);
+        let node = look.node.filter(|node| *node < nodes);
+        let suspected = self.cluster.suspected();
+        let suspect = most_suspected(&suspected);
+        Text {
+            totals: self.cluster.totals,
+            lines,
+            node: node.map(|node| Box::new(self.detail(node, look))),
+            rows: rows.map(|node| self.row(node, look, suspected[node as usize])).collect(),
+            writes: self.writes().iter().rev().map(|write| line(self, write)).collect(),
+            shown: self.shown(look),
+            suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
+            message: look.message.and_then(|requested| self.message(requested)).map(Box::new),
+        }
+    }
+
+    fn row(&self, node: u32, look: &ReportOptions, suspected_by: u32) -> Row {
+        let now = &self.cluster.nodes[node as usize];
+        Row {
+            node,
+            id: self.roster.names[node as usize].clone(),
+            state: now.state,
+            write: self.write(look).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
+            suspected_by,
+            has_internals: self.is_recorded_now(node),
+            keys: now.keys.len() as u32,
+            active: self.cluster.active(node),
+            links: now.links.len() as u32,
+            sent: now.messages[0],
+            throttled: now.throttled,
+        }
+    }
+
+    fn beliefs(&self, who: u32) -> impl Iterator<Item = Option<Status>> {
+        (0..self.roster.names.len() as u32).map(move |of| self.cluster.belief(who, of))
+    }
+
+    fn shown(&self, look: &ReportOptions) -> ViewData {
+        let write = self.write(look);
+        let learned = |node: u32| write.and_then(|write| self.receipt(write, node));
+        let nodes = 0..self.roster.names.len() as u32;
+        match &look.view {
+            ViewRequest::Nothing => ViewData::Nothing,
+            ViewRequest::Links | ViewRequest::Propagation => {
+                // The writer is always the root of the propagation tree, even if it has crashed or lost its
+                // data.
+                let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
+                ViewData::Propagation(nodes.map(parent).collect())
+            }
+            ViewRequest::Beliefs(first) => ViewData::Beliefs(self.believed(*first)),
+            ViewRequest::Writes(first) => ViewData::Writes(self.write_matrix(*first)),
+            ViewRequest::Lanes(lanes, _) => {
+                ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at_us)).collect())
+            }
+        }
+    }
+
+    fn rows(&self, first: u32) -> std::ops::Range<u32> {
+        first..first.saturating_add(MATRIX_NODES_MAX).min(self.roster.names.len() as u32)
+    }
+
+    /// Returns `true` if the node is running and the recording contains its events at the current playback
+    /// position.
+    fn is_recorded_now(&self, node: u32) -> bool {
+        self.roster.covers(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
+    }
+
+    fn believed(&self, first: u32) -> Matrix {
+        let columns = self.rows(first).len() as u32;
+        let mut matrix = Matrix { first, columns, cells: Vec::new() };
+        for who in self.rows(first) {
+            let cell = |of| match self.cluster.belief(who, of) {
+                Some(status) if self.is_recorded_now(who) => MatrixCell::Status(status),
+                None if self.is_recorded_now(who) => MatrixCell::No,
+                _ => MatrixCell::NotRunning,
+            };
+            matrix.cells.extend(self.rows(first).map(cell));
+        }
+        matrix
+    }
+
+    fn write_matrix(&self, first: u32) -> Matrix {
+        let writes = self.writes();
+        let mut matrix = Matrix { first, columns: writes.len() as u32, cells: Vec::new() };
+        for node in self.rows(first) {
+            matrix.cells.extend(writes.iter().rev().map(|write| match self.write_state(write, node) {
+                _ if !self.cluster.nodes[node as usize].state.is_up() => MatrixCell::NotRunning,
+                WriteState::Has => MatrixCell::Yes,
+                WriteState::Unknown => MatrixCell::Unrecorded,
+                WriteState::Lacks => MatrixCell::No,
+            }));
+        }
+        matrix
+    }
+
+    fn detail(&self, node: u32, look: &ReportOptions) -> Detail {
+        let now = &self.cluster.nodes[node as usize];
+        let write = self.write(look);
+        let hops = write.map_or(0, |write| self.route(write, node).count() as u32);
+        Detail {
+            node,
+            id: self.roster.names[node as usize].clone(),
+            generation: Generation(now.generation),
+            state: now.state,
+            group: self.cluster.groups.get(node as usize).copied(),
+            trouble: self.trouble(node),
+            learned: write.and_then(|write| self.receipt(write, node)).map(|receipt| (receipt.at_us, hops)),
+            path: write.map(|write| path(self.route(write, node), &self.ways.ways)).unwrap_or_default(),
+            why: write.and_then(|write| missing_write::why(self, write, node)),
+            inside: self.roster.covers(node, self.now_us).then(|| self.inside(node)),
+            peer_views: self.peer_views(node),
+        }
+    }
+
+    /// Returns the other running nodes that have trace records, grouped by the membership status that they
+    /// have for `node`.
+    fn peer_views(&self, node: u32) -> Vec<StatusGroup> {
+        let observers =
+            (0..self.roster.names.len() as u32).filter(|who| *who != node && self.is_recorded_now(*who));
+        counted(observers.map(|who| (&self.roster.names[who as usize], self.cluster.belief(who, node))))
+    }
+
+    /// Returns the faults that were injected on a node. Delays on individual links are omitted, because
+    /// recordings do not contain them.
+    fn trouble(&self, node: u32) -> NodeFaults {
+        let now = &self.cluster.nodes[node as usize];
+        let name = |node: u32| self.roster.names[node as usize].clone();
+        NodeFaults {
+            slow_us: now.slow_us,
+            ahead_us: now.ahead_us,
+            cut_to: NameList::of(self.cluster.cut_from(node).map(name)),
+            cut_from: NameList::of(self.cluster.cut_to(node).map(name)),
+            delayed: NameList::default(),
+        }
+    }
+
+    /// Returns the recorded part of a node's internal state.
+    fn inside(&self, node: u32) -> NodeInternals {
+        let now = &self.cluster.nodes[node as usize];
+        let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
+        let count = |status| beliefs.iter().filter(|belief| **belief == Some(status)).count() as u32;
+        let member = |(of, status): (u32, Status)| MemberLine {
+            node: Some(of),
+            id: self.roster.names[of as usize].clone(),
+            status,
+            incarnation: Incarnation(0),
+            linked: now.links.contains_key(&of),
+            silent_us: None,
+        };
+        let known = || (0..).zip(&beliefs).filter_map(|(of, status)| Some((of, (*status)?)));
+        let unwell = known().filter(|(_, status)| *status != Status::Alive);
+        let well = known().filter(|(_, status)| *status == Status::Alive);
+        let entry = |(key, (at_us, kind, from)): (&rumormill_core::store::Key, &(u64, Kind, Option<u32>))| {
+            EntryLine {
+                key: key.as_str().to_owned(),
+                is_counter: *kind == Kind::Counter,
+                value: self.summary.time(*at_us),
+                author: from.map(|from| self.roster.names[from as usize].clone()),
+            }
+        };
+        NodeInternals {
+            version: 0,
+            hash: 0,
+            entries: now.keys.iter().map(entry).collect(),
+            entries_unseen: 0,
+            members: unwell.chain(well).take(MEMBERS_SHOWN_MAX).map(member).collect(),
+            believed: STATUSES.map(count),
+            beliefs,
+            limiter: LimiterConfig::Unlimited,
+            tokens: None,
+            throttled: now.throttled,
+            pending: 0,
+            linked: now.links.keys().copied().collect(),
+            rounds: now.rounds,
+            timers: None,
+            messages: now.messages,
+            bytes: now.bytes,
+        }
+    }
+
+    fn message(&self, requested: MessageRef) -> Option<MessageLine> {
+        let sent = &self.ways.ways[..self.ways.ways.partition_point(|way| way.sent_us <= self.now_us)];
+        let id = match requested {
+            MessageRef::Id(id) => id as usize,
+            MessageRef::Number(from, number) => {
+                sent.iter().rposition(|way| (way.from, way.number) == (from, number))?
+            }
+        };
+        let way = sent.get(id)?;
+        Some(MessageLine {
+            flight: flight(id as u64, way),
+            kind: way.kind,
+            cause: way.cause,
+            number: way.number,
+            bytes: way.bytes,
+            carried: Vec::new(),
+            writes: way.writes,
+            fate: way.lost.filter(|_| way.ends_us <= self.now_us),
+        })
+    }
+}
+
+fn line(recording: &Recording, write: &TrackedWrite) -> WriteLine {
+    WriteLine {
+        number: write.number,
+        at_us: write.at_us,
+        node: write.node,
+        is_recorded: write.is_recorded,
+        key: write.key.as_str().to_owned(),
+        informed: recording.informed(write),
+    }
+}
+
+fn flight(id: u64, way: &Transfer) -> Flight {
+    let travels_us = way.ends_us.saturating_sub(way.sent_us);
+    Flight {
+        // Node indices fit in `u16`, because a recording has at most `NODES_MAX` nodes.
+        from: way.from as u16,
+        to: way.to as u16,
+        sent_us: way.sent_us,
+        travels_us: u32::try_from(travels_us).unwrap_or(u32::MAX),
+        payload: way.kind.is_payload(),
+        lost: way.lost.is_some(),
+        id,
+    }
+}
+
+/// Maximum number of recorded messages to search when looking for the message that delivered a write to a
+/// node.
+const WAYS_BACK_MAX: usize = 20_000;
+
+/// Converts the receipts of a write, last one first, into its hops from the writer.
+fn path(route: impl Iterator<Item = Receipt>, ways: &[Transfer]) -> Vec<Hop> {
+    let hop = |Receipt { node: to, at_us, from }| {
+        let is_it = |way: &&Transfer| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
+        // Find the message that delivered the write, searching backwards from the last message sent before
+        // the write arrived.
+        let sent = ways.partition_point(|way| way.sent_us <= at_us);
+        let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
+        Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) }
+    };
+    let mut path: Vec<Hop> = route.map(hop).collect();
+    path.reverse();
+    path
+}

@@ -1,0 +1,341 @@
+//! Builds the `Frame` that describes the simulated cluster to the UI, including table rows and node details.
+//! This does not change the simulation, but it does drain the updates that are queued for the UI. The data
+//! for particular visualisations is built in `view_data`.
+
+use crate::protocol::diagnostics;
+use crate::protocol::event_text::{self, Line, Topic};
+use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
+use crate::protocol::{
+    BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
+    NodeInternals, NodeState, ReportOptions, Row, Spread, Text, Totals,
+};
+use crate::worker::recording::without_facts::request_of;
+use crate::worker::simulation::missing_write;
+use crate::worker::simulation::run::Run;
+use crate::worker::simulation::timeline::Timeline;
+use crate::worker::simulation::view_data;
+use rumormill_core::ordered::Set;
+use rumormill_core::store::ChangeCause;
+use rumormill_core::store::{Entry, Reading};
+use rumormill_core::{Engine, Instant, Member, State, Status, Store, TraceRecord};
+use rumormill_sim::{Latency, NodeView, Sim, Watch};
+
+/// Maximum number of event log lines per report. `HIGHLIGHTS_MAX` applies to each highlighted topic, and
+/// `PLAIN_MAX` to all other topics together.
+const HIGHLIGHTS_MAX: usize = 200;
+const PLAIN_MAX: usize = 150;
+
+/// Maximum number of in-flight messages that the cluster diagram draws, to limit clutter.
+pub(crate) const FLIGHTS_MAX: usize = 4_000;
+
+/// The member statuses, in the order in which [`NodeInternals::believed`] counts them.
+pub(crate) const STATUSES: [Status; 6] =
+    [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
+
+/// Builds a `Frame` of the cluster's current state, with the optional data that `look` requests.
+pub(super) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
+    let pending = std::mem::take(&mut timeline.pending);
+    let course = (pending.branches || pending.series).then(|| Box::new(course(timeline)));
+    // If `course` is present, it contains all chart samples and operations of the current history, including
+    // the new ones. Do not send those a second time.
+    let (samples, done) = if course.is_some() { Default::default() } else { (pending.samples, pending.done) };
+    let run = &timeline.run;
+    let sim = &run.sim;
+    let watch = view_data::watch(sim, look);
+    let cut = blocked_paths(sim);
+    let in_transit = sim.in_flight().count();
+    let flights = sim
+        .in_flight()
+        .skip(in_transit.saturating_sub(FLIGHTS_MAX))
+        .map(|flight| view_data::flight(&flight))
+        .collect();
+    let mut frame = Frame {
+        run: timeline.number,
+        now_us: run.now_us(),
+        next_us: sim.next_at().map(Instant::as_micros),
+        took_us: 0,
+        marks: sim.iter().map(|view| mark(run, &view, watch)).collect(),
+        held: held(sim),
+        groups: run.groups.clone(),
+        paths: paths(sim, &cut),
+        flights,
+        flights_unseen: in_transit.saturating_sub(FLIGHTS_MAX) as u32,
+        landed: view_data::landed(sim, look),
+        landed_from_us: run.landed_from_us(),
+        spread: spread(run, cut.len() as u32),
+        samples,
+        done,
+        refused: pending.refused,
+        end_us: timeline.end_us(),
+        turned_us: pending.turned_us,
+        course,
+        text: None,
+    };
+    if look.text {
+        frame.text = Some(Box::new(text(timeline, look)));
+    }
+    frame
+}
+
+fn course(timeline: &Timeline) -> BranchData {
+    let series = timeline.series();
+    BranchData {
+        branches: timeline.branches(),
+        current: timeline.current(),
+        samples: series.samples().to_vec(),
+        done: series.operations().to_vec(),
+    }
+}
+
+fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
+    let records = timeline.take_records();
+    timeline.run.loss_log.note(&timeline.run.sim, &records);
+    let run = &timeline.run;
+    let sim = &run.sim;
+    let watch = view_data::watch(sim, look);
+    let totals = sim.totals();
+    let node = look.node.filter(|node| *node < sim.nodes());
+    let (first, count) = look.rows.unwrap_or((0, 0));
+    let suspected = suspected(sim);
+    Text {
+        totals: Totals {
+            messages: totals.messages,
+            payload: totals.payload_messages,
+            bytes: totals.bytes,
+            lost: totals.lost,
+            throttled: totals.throttled,
+            events: totals.events,
+        },
+        rows: rows_of(run, watch, first, count, &suspected),
+        suspect: most_suspected(&suspected).map(|(node, by)| (sim.node(node).id.clone(), by)),
+        node: node.map(|node| Box::new(detail(run, &sim.node(node), watch))),
+        lines: lines(&records, &|index| request_of(&records, index)),
+        writes: view_data::writes(sim),
+        shown: view_data::shown(sim, look),
+        message: look.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
+    }
+}
+
+/// Formats the newest trace records as event log lines, oldest first. Each highlighted topic has its own
+/// limit, so that frequent message events cannot displace it. `cause` returns why the record with a given
+/// index changed a key.
+pub(crate) fn lines(records: &[TraceRecord], cause: &dyn Fn(usize) -> Option<ChangeCause>) -> Vec<Line> {
+    let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
+    let mut kept: Vec<(usize, &TraceRecord)> = records
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, record)| {
+            let topic = event_text::topic(&record.event);
+            let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
+            let fits = *room > 0;
+            *room -= usize::from(fits);
+            fits
+        })
+        .collect();
+    kept.reverse();
+    kept.into_iter().map(|(index, record)| event_text::line_with_cause(record, cause(index))).collect()
+}
+
+fn state(run: &Run, view: &NodeView<'_>) -> NodeState {
+    match view.engine {
+        None if run.left[view.index as usize] => NodeState::Left,
+        None => NodeState::Down,
+        Some(_) if view.paused => NodeState::Paused,
+        Some(engine) => match engine.members().status(view.id) {
+            Some(Status::Joining) => NodeState::Joining,
+            Some(Status::Leaving | Status::Left) => NodeState::Left,
+            _ => NodeState::Alive,
+        },
+    }
+}
+
+fn mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
+    let informed = watch.is_some_and(|watch| watch.learned(view.index).is_some());
+    Mark { state: state(run, view), write: informed.into() }
+}
+
+fn held(sim: &Sim) -> Vec<bool> {
+    let first = sim.iter().find_map(|view| view.engine).map(Engine::members);
+    first.map_or_else(Vec::new, |members| sim.iter().map(|view| members.is_active(view.id)).collect())
+}
+
+/// Returns the blocked network paths in `cut`, followed by the paths whose latency is overridden.
+fn paths(sim: &Sim, cut: &[Path]) -> Vec<Path> {
+    let slow = |(a, b, _): (u32, u32, Latency)| Path { from: a as u16, to: b as u16, state: PathState::Slow };
+    let slow = sim.delayed_links().take(PATHS_MAX).map(slow);
+    cut.iter().copied().take(PATHS_MAX).chain(slow).collect()
+}
+
+fn blocked_paths(sim: &Sim) -> Vec<Path> {
+    let ways: Set<(u32, u32)> = sim.cut_ways().collect();
+    cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to))).collect()
+}
+
+fn trouble(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
+    let name = |node: u32| sim.node(node).id.clone();
+    let other = |(a, b, _): (u32, u32, Latency)| match view.index {
+        index if index == a => Some(b),
+        index if index == b => Some(a),
+        _ => None,
+    };
+    NodeFaults {
+        slow_us: view.delay.as_micros(),
+        ahead_us: view.clock_ahead_us,
+        cut_to: NameList::of(sim.cut_ways().filter(|(from, _)| *from == view.index).map(|(_, to)| name(to))),
+        cut_from: NameList::of(
+            sim.cut_ways().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from)),
+        ),
+        delayed: NameList::of(sim.delayed_links().filter_map(other).map(name)),
+    }
+}
+
+fn spread(run: &Run, paths_cut: u32) -> Spread {
+    let sim = &run.sim;
+    let (informed, up) = (sim.informed(), sim.up());
+    let latest = sim.latest();
+    let last_us = latest.filter(|_| informed == up).and_then(|watch| {
+        let learned = watch.iter().flatten().map(|learned| learned.at.as_micros());
+        learned.max()
+    });
+    let mut engines = sim.iter().filter_map(|view| view.engine);
+    Spread {
+        since_us: latest.map(|watch| watch.at.as_micros()),
+        origin: latest.map_or(0, |watch| watch.node),
+        informed,
+        up,
+        complete_us: last_us,
+        hops: latest.map_or(0, |watch| watch.hops_max()),
+        converged: sim.is_converged(),
+        pending: sim.owes_payload(),
+        repairs: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),
+        cut: !run.groups.is_empty(),
+        paths_cut,
+    }
+}
+
+/// Returns `count` rows of the node table, starting at node `first`. Each row shows whether the node has the
+/// latest write.
+pub(super) fn rows(run: &Run, first: u32, count: u32) -> Vec<Row> {
+    rows_of(run, run.sim.latest(), first, count, &suspected(&run.sim))
+}
+
+fn rows_of(run: &Run, watch: Option<&Watch>, first: u32, count: u32, suspected: &[u32]) -> Vec<Row> {
+    let nodes = first..first.saturating_add(count).min(run.sim.nodes());
+    nodes.map(|node| row(run, &run.sim.node(node), watch, suspected[node as usize])).collect()
+}
+
+/// Returns, for each node, how many running nodes suspect it of having failed. This is cheap to compute,
+/// because most nodes usually suspect no peer.
+fn suspected(sim: &Sim) -> Vec<u32> {
+    let mut by = vec![0; sim.nodes() as usize];
+    let engines = sim.iter().filter_map(|view| view.engine);
+    for node in engines.flat_map(Engine::suspects).filter_map(|id| sim.index_of(id)) {
+        by[node as usize] += 1;
+    }
+    by
+}
+
+/// Returns the index and value of the highest suspicion count in `by`, or `None` if no node is suspected. The
+/// lowest index wins a tie.
+pub(crate) fn most_suspected(by: &[u32]) -> Option<(u32, u32)> {
+    let most = by.iter().max().copied().filter(|most| *most > 0)?;
+    by.iter().position(|count| *count == most).map(|node| (node as u32, most))
+}
+
+fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32) -> Row {
+    let Mark { state, write } = mark(run, view, watch);
+    let of = |read: fn(&Engine<Store>) -> u64| view.engine.map_or(0, read);
+    Row {
+        node: view.index,
+        id: view.id.clone(),
+        state,
+        write,
+        suspected_by,
+        has_internals: view.engine.is_some(),
+        keys: of(|engine| engine.state().len() as u64) as u32,
+        active: of(|engine| u64::from(engine.members().active_count())) as u32,
+        links: of(|engine| engine.linked_peers().len() as u64) as u32,
+        sent: of(|engine| engine.stats().sent_total().messages),
+        throttled: of(|engine| engine.stats().throttled),
+    }
+}
+
+fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
+    let learned = watch.and_then(|watch| watch.learned(view.index));
+    Detail {
+        node: view.index,
+        id: view.id.clone(),
+        generation: view.generation,
+        state: state(run, view),
+        group: run.groups.get(view.index as usize).copied(),
+        trouble: trouble(&run.sim, view),
+        learned: learned.map(|learned| (learned.at.as_micros(), learned.hops)),
+        path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
+        why: watch.and_then(|watch| missing_write::why(&run.sim, &run.loss_log, watch, view.index)),
+        inside: view.engine.map(|engine| inside(&run.sim, engine, view.clock)),
+        peer_views: diagnostics::peer_views(&run.sim, view),
+    }
+}
+
+fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
+    let (sent, received) = (engine.stats().sent_total(), engine.stats().received_total());
+    let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u32;
+    let store = engine.state();
+    NodeInternals {
+        version: store.version().writes,
+        hash: store.version().hash.0,
+        entries: store.iter().take(ENTRIES_SHOWN_MAX).map(entry).collect(),
+        entries_unseen: store.len().saturating_sub(ENTRIES_SHOWN_MAX) as u32,
+        members: members(sim, engine, now),
+        believed: STATUSES.map(count),
+        beliefs: sim.iter().map(|view| engine.members().status(view.id)).collect(),
+        limiter: engine.config().tuning.limiter,
+        tokens: engine.tokens(now),
+        throttled: engine.stats().throttled,
+        pending: engine.pending_peers(),
+        linked: engine.linked_peers().iter().filter_map(|id| sim.index_of(id)).collect(),
+        rounds: engine.stats().rounds,
+        timers: Some(diagnostics::timers(engine, now)),
+        messages: [sent.messages, received.messages],
+        bytes: [sent.bytes, received.bytes],
+    }
+}
+
+fn entry(entry: Entry<'_>) -> EntryLine {
+    let (is_counter, value, author) = match entry.reading {
+        Reading::Register { value, author, .. } => {
+            (false, value.to_json().to_string(), Some(author.node.clone()))
+        }
+        Reading::Counter { sum } => (true, sum.to_string(), None),
+        Reading::MultiValue { values } => {
+            let values: Vec<String> = values.iter().map(|(value, _)| value.to_json().to_string()).collect();
+            (false, values.join(" or "), None)
+        }
+        Reading::Set { elements } => {
+            let elements: Vec<String> =
+                elements.iter().map(|element| element.to_json().to_string()).collect();
+            (false, format!("{{{}}}", elements.join(", ")), None)
+        }
+    };
+    EntryLine { key: entry.key.as_str().to_owned(), is_counter, value, author }
+}
+
+/// Returns the member list, with members that are not alive first, then by name.
+fn members(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Vec<MemberLine> {
+    let linked = engine.linked_peers();
+    let line = |member: &Member| MemberLine {
+        node: sim.index_of(&member.id),
+        id: member.id.clone(),
+        status: member.status,
+        incarnation: member.incarnation,
+        linked: linked.contains(&member.id),
+        silent_us: engine
+            .unanswered()
+            .find(|(id, _)| **id == member.id)
+            .map(|(_, since)| now.since(since).as_micros()),
+    };
+    let well = |member: &&Member| member.status == Status::Alive;
+    let first = engine.members().iter().filter(|member| !well(member));
+    first.chain(engine.members().iter().filter(well)).take(MEMBERS_SHOWN_MAX).map(line).collect()
+}

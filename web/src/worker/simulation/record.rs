@@ -1,0 +1,184 @@
+//! Exports a simulation: its operations, node table, scenario file, event trace and trace hash. The trace is
+//! produced by replaying the simulation, because the interactive one computes no hash and keeps only recent
+//! events.
+
+use crate::protocol::{Operation, Record, Replayed};
+use crate::worker::recording::file::lines;
+use crate::worker::simulation::facts::FactLog;
+use crate::worker::simulation::frames;
+use crate::worker::simulation::run::Run;
+use crate::worker::simulation::timeline::Timeline;
+use rumormill_core::{Duration, Instant};
+use rumormill_sim::Scenario;
+
+/// Maximum number of trace records in an export. A longer trace keeps its last records and states how many
+/// were omitted.
+pub const TRACE_RECORDS_MAX: u32 = 200_000;
+
+/// The number of events simulated per call while replaying a run. It does not affect the result.
+const BATCH: u32 = 100_000;
+
+/// Collects the current simulation's operations, node table and scenario file for export.
+pub(super) fn record(timeline: &Timeline) -> Record {
+    let run = &timeline.run;
+    let mut scenario = run.sim.recorded();
+    scenario.until_us = Duration::from_micros(run.now_us());
+    Record {
+        now_us: run.now_us(),
+        log: timeline.log(),
+        rows: frames::rows(run, 0, run.sim.nodes()),
+        scenario: yaml(&scenario),
+    }
+}
+
+/// Formats a scenario as YAML with one line per field and action. Values are JSON, which is valid YAML.
+fn yaml(scenario: &Scenario) -> String {
+    let serde_json::Value::Object(parts) =
+        serde_json::to_value(scenario).expect("scenarios are serialisable")
+    else {
+        return String::new();
+    };
+    let mut text = String::new();
+    for (name, part) in &parts {
+        match part {
+            serde_json::Value::Array(items) if !items.is_empty() => {
+                text.push_str(&format!("{name}:\n"));
+                items.iter().for_each(|item| text.push_str(&format!("  - {item}\n")));
+            }
+            part => text.push_str(&format!("{name}: {part}\n")),
+        }
+    }
+    text
+}
+
+/// Replays a simulation from its start up to the simulated time `to_us`, to compute its event trace and hash.
+pub(super) fn rerun(
+    scenario: Scenario,
+    script: &[(u64, Operation)],
+    to_us: u64,
+    with_lines: bool,
+) -> Result<Replayed, String> {
+    let header = scenario.trace_header("the Lab");
+    let mut run = Run::new(scenario)?;
+    run.sim.set_hashing(true);
+    run.sim.keep_trace(if with_lines { TRACE_RECORDS_MAX } else { 0 });
+    let mut facts = FactLog::default();
+    if with_lines {
+        run.sim.keep_watches(u32::MAX);
+    }
+    for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
+        play(&mut run, *at_us);
+        // Ignore errors: an operation that is rejected in this replay was also rejected in the original
+        // simulation.
+        let _ = facts.perform(&mut run, operation);
+    }
+    play(&mut run, to_us);
+    let lines = if with_lines {
+        lines(&header, &facts.finish(&run.sim), &run.sim.take_trace())
+    } else {
+        String::new()
+    };
+    Ok(Replayed { hash: run.sim.trace_hash(), lines })
+}
+
+fn play(run: &mut Run, to_us: u64) {
+    while run.sim.now() < Instant::from_micros(to_us) || !run.is_between_times() {
+        if run.run_until(to_us, BATCH) < BATCH {
+            break;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::draw::nodes::WriteState;
+    use crate::lab::model::presets;
+    use crate::protocol::ReportOptions;
+    use crate::worker::recording::playback::Recording;
+    use rumormill_core::TraceRecord;
+    use rumormill_sim::Sim;
+
+    #[test]
+    fn the_scenario_file_repeats_the_run_with_the_same_trace() {
+        let preset = presets::find("partition").expect("the item exists");
+        let scenario = preset.setup.scenario().expect("presets are valid");
+        let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("the run starts");
+        timeline.advance(3_000_000, u32::MAX, || false);
+        timeline.apply(Operation::Crash(5));
+        timeline.apply(Operation::Crash(5));
+        timeline.apply(Operation::Cut(vec![0, 1]));
+        timeline.advance(5_500_000, u32::MAX, || false);
+        let kept = record(&timeline);
+        assert_eq!((kept.now_us, kept.rows.len()), (5_500_000, 40));
+        assert!(kept.log.iter().any(|(at_us, _)| *at_us > kept.now_us), "future operations are included");
+
+        let replayed = rerun(scenario, &kept.log, kept.now_us, true).expect("the run can be replayed");
+        let mut lines = replayed.lines.lines();
+        assert!(lines.next().is_some_and(|line| line.starts_with("{\"rumormill_trace\":1")));
+        let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect(line)).collect();
+        assert!(records.len() > 1_000);
+
+        let mut sim = Sim::new(run_of(&kept.scenario)).expect("a valid scenario");
+        sim.run_to_end();
+        assert_eq!(sim.trace_hash(), replayed.hash);
+        assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
+    }
+
+    #[test]
+    fn exported_recording_shows_the_same_replication_as_the_simulator() {
+        let increment = |node| Operation::Increment { node, key: "visits".into(), by: 1 };
+        let write = |node, value: &str| Operation::Write { node, key: "k".into(), value: value.into() };
+        let script = [
+            (500_000, write(0, "a")),
+            (1_000_000, Operation::Cut(vec![3, 4, 5])),
+            (1_100_000, increment(0)),
+            (1_100_000, increment(0)),
+            (1_200_000, write(4, "b")),
+            (1_300_000, Operation::Delete { node: 1, key: "k".into() }),
+            (1_900_000, write(2, "c")),
+            (1_900_000, Operation::Crash(2)),
+            (1_900_000, Operation::Restart(2)),
+            (2_000_000, Operation::Heal),
+            (2_500_000, Operation::Crash(5)),
+            (3_000_000, Operation::RestartWithData(5)),
+        ];
+        let scenario = Scenario { nodes: 6, ..Scenario::default() };
+        let lines = rerun(scenario.clone(), &script, 8_000_000, true).expect("a valid run").lines;
+        let mut recording = Recording::open(1, String::new(), lines.as_bytes()).expect("a valid recording");
+        let mut run = Run::new(scenario).expect("a valid run");
+        for at_us in (0..7_000_000).step_by(50_000) {
+            play(&mut run, at_us);
+            script
+                .iter()
+                .filter(|(us, _)| *us == at_us)
+                .for_each(|(_, it)| run.perform(it).expect("a valid operation"));
+            recording.seek(at_us);
+            for watch in run.sim.watches() {
+                let marks = recording
+                    .frame(&ReportOptions { write: Some(watch.number), ..ReportOptions::default() })
+                    .marks;
+                let shown: Vec<_> = marks.iter().map(|mark| mark.write).collect();
+                let actual: Vec<WriteState> = watch.iter().map(|learned| learned.is_some().into()).collect();
+                assert_eq!(shown, actual, "write {} at {at_us}", watch.number);
+            }
+        }
+        assert_eq!(run.sim.watches().count(), 6);
+    }
+
+    /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.
+    fn run_of(text: &str) -> Scenario {
+        let mut json = serde_json::Map::new();
+        let mut acts = Vec::new();
+        for line in text.lines() {
+            if let Some(item) = line.strip_prefix("  - ") {
+                acts.push(serde_json::from_str::<serde_json::Value>(item).expect(item));
+            } else if line != "acts:" {
+                let (name, part) = line.split_once(": ").expect(line);
+                json.insert(name.to_owned(), serde_json::from_str(part).expect(part));
+            }
+        }
+        json.insert("acts".to_owned(), acts.into());
+        serde_json::from_value(json.into()).expect("a valid scenario")
+    }
+}

@@ -1,0 +1,191 @@
+use super::*;
+use crate::draw::nodes::WriteState;
+use crate::protocol::{NodeState, Operation, decode, encode};
+use rumormill_sim::Scenario;
+use std::cell::Cell;
+
+/// Returns a worker whose real-time clock is frozen, so that only the event limit can cut a command short.
+fn machine() -> SimWorker {
+    SimWorker::new(|| 0.0)
+}
+
+fn start(nodes: u32, script: Vec<(u64, Operation)>) -> Command {
+    let scenario = Scenario { nodes, seed: 3, ..Scenario::default() };
+    Command::Start {
+        run: 7,
+        scenario: Box::new(scenario),
+        script,
+        goes_back: true,
+        look: ReportOptions::default(),
+    }
+}
+
+fn frame(report: Report) -> Frame {
+    match report {
+        Report::Frame(frame) => *frame,
+        other => panic!("not a frame: {other:?}"),
+    }
+}
+
+fn write(node: u32, value: &str) -> Operation {
+    Operation::Write { node, key: "color".into(), value: value.into() }
+}
+
+fn text() -> ReportOptions {
+    ReportOptions { text: true, node: Some(2), rows: Some((1, 2)), ..ReportOptions::default() }
+}
+
+#[test]
+fn frames_report_write_propagation() {
+    let mut machine = machine();
+    let begun = frame(machine.execute(start(9, vec![(500_000, write(0, "red"))])));
+    assert_eq!((begun.run, begun.now_us, begun.marks.len(), begun.spread.up), (7, 0, 9, 9));
+    let before = frame(machine.execute(Command::Advance { to_us: 499_999, look: ReportOptions::default() }));
+    assert_eq!((before.spread.since_us, before.spread.informed), (None, 0));
+    let after = frame(machine.execute(Command::Advance { to_us: 5_000_000, look: text() }));
+    assert_eq!(after.now_us, 5_000_000);
+    assert_eq!(after.done, [(500_000, write(0, "red"))]);
+    assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
+    assert!(after.spread.converged && after.spread.complete_us > Some(500_000));
+    assert!(after.marks.iter().all(|mark| mark.write == WriteState::Has && mark.state == NodeState::Alive));
+    let times: Vec<u64> = after.samples.iter().map(|sample| sample.at_us).collect();
+    assert!(times.is_sorted() && times.len() > 100, "{} samples", times.len());
+    let text = after.text.expect("the data was requested");
+    let inside = text.node.expect("node 2 exists").inside.expect("the node is running");
+    assert_eq!((inside.entries[0].key.as_str(), inside.entries[0].value.as_str()), ("color", "\"red\""));
+    assert_eq!(inside.believed, [9, 0, 0, 0, 0, 0]);
+    assert_eq!(text.rows.iter().map(|row| row.node).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
+fn tick_length_does_not_affect_result() {
+    let counts = [1_000u64, 77_777, 4_000_000].map(|tick_us| {
+        let mut machine = machine();
+        machine.execute(start(12, vec![(100_000, write(3, "1")), (900_000, Operation::Crash(5))]));
+        let mut to_us = 0;
+        let mut last = Frame::default();
+        while to_us < 4_000_000 {
+            to_us = (to_us + tick_us).min(4_000_000);
+            last = frame(machine.execute(Command::Advance { to_us, look: text() }));
+        }
+        last.text.expect("the data was requested").totals
+    });
+    assert!(counts[0].events > 100);
+    assert_eq!(counts[0], counts[1]);
+    assert_eq!(counts[1], counts[2]);
+}
+
+#[test]
+fn tick_ends_at_time_budget() {
+    let ticks = std::rc::Rc::new(Cell::new(0.0));
+    let clock = {
+        let ticks = ticks.clone();
+        move || {
+            ticks.set(ticks.get() + 5.0);
+            ticks.get()
+        }
+    };
+    let mut machine = SimWorker::new(clock);
+    machine.execute(start(50, vec![]));
+    let report =
+        frame(machine.execute(Command::Advance { to_us: 60_000_000, look: ReportOptions::default() }));
+    assert!(report.now_us > 0 && report.now_us < 60_000_000, "{}", report.now_us);
+    assert!(report.took_us > 0);
+}
+
+#[test]
+fn partition_blocks_write_until_healed() {
+    let mut machine = machine();
+    machine.execute(start(10, vec![]));
+    machine.execute(Command::Advance { to_us: 100_000, look: ReportOptions::default() });
+    let cut = frame(machine.execute(Command::Do {
+        operations: vec![Operation::Cut(vec![5, 6, 7, 8, 9])],
+        look: ReportOptions::default(),
+    }));
+    assert_eq!(cut.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
+    assert!(cut.spread.cut);
+    machine.execute(Command::Do { operations: vec![write(0, "x")], look: ReportOptions::default() });
+    let parted =
+        frame(machine.execute(Command::Advance { to_us: 8_000_000, look: ReportOptions::default() }));
+    assert_eq!(parted.spread.informed, 5);
+    machine.execute(Command::Do { operations: vec![Operation::Heal], look: ReportOptions::default() });
+    let healed =
+        frame(machine.execute(Command::Advance { to_us: 30_000_000, look: ReportOptions::default() }));
+    assert_eq!((healed.spread.informed, healed.groups.len()), (10, 0));
+}
+
+#[test]
+fn invalid_commands_are_rejected_with_reason() {
+    let mut machine = machine();
+    assert_eq!(machine.execute(Command::ReportOptions(ReportOptions::default())), Report::Idle);
+    assert!(matches!(machine.execute(start(0, vec![])), Report::NotStarted(why) if why.contains("0 nodes")));
+    machine.execute(start(3, vec![]));
+    let crash =
+        |machine: &mut SimWorker| {
+            frame(machine.execute(Command::Do {
+                operations: vec![Operation::Crash(1)],
+                look: ReportOptions::default(),
+            }))
+        };
+    assert_eq!(crash(&mut machine).refused, None);
+    let again = crash(&mut machine);
+    assert!(again.refused.is_some_and(|why| why.contains("not running")));
+    assert_eq!(again.marks[1].state, NodeState::Down);
+    let still_there = machine.execute(Command::ReportOptions(ReportOptions::default()));
+    assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
+    assert!(matches!(machine.execute(start(0, vec![])), Report::NotStarted(_)));
+    assert!(
+        matches!(machine.execute(Command::ReportOptions(ReportOptions::default())), Report::Frame(_)),
+        "the old run remains"
+    );
+}
+
+#[test]
+fn node_can_leave_and_restart() {
+    let mut machine = machine();
+    machine.execute(start(4, vec![(200_000, Operation::Leave(2))]));
+    let gone = frame(machine.execute(Command::Advance { to_us: 3_000_000, look: text() }));
+    assert_eq!(gone.marks[2].state, NodeState::Left);
+    assert_eq!(gone.text.and_then(|text| text.node).and_then(|node| node.inside), None);
+    machine.execute(Command::Do { operations: vec![Operation::Restart(2)], look: ReportOptions::default() });
+    let back = frame(machine.execute(Command::Advance { to_us: 6_000_000, look: ReportOptions::default() }));
+    assert_eq!(back.marks[2].state, NodeState::Alive);
+}
+
+#[test]
+fn step_handles_one_event_or_scripted_operation() {
+    let mut machine = machine();
+    machine.execute(start(3, vec![(1, write(0, "x"))]));
+    let mut done = 0;
+    let mut last_us = 0;
+    for _ in 0..20 {
+        let step = frame(machine.execute(Command::Step { look: ReportOptions::default() }));
+        assert!(step.now_us >= last_us);
+        last_us = step.now_us;
+        done += step.done.len();
+    }
+    assert_eq!(done, 1);
+}
+
+#[test]
+fn commands_round_trip_and_garbage_is_rejected() {
+    let mut machine = machine();
+    let report: Report = decode(&machine.respond(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
+    assert_eq!(frame(report).marks.len(), 5);
+    let report: Report =
+        decode(&machine.respond(&encode(&Command::Advance { to_us: 2_000_000, look: text() }))).unwrap();
+    assert!(frame(report).text.is_some_and(|text| !text.lines.is_empty()));
+    let report: Report = decode(&machine.respond(&[0xff; 9])).unwrap();
+    assert!(matches!(report, Report::NotStarted(_)));
+}
+
+#[test]
+fn only_known_scenarios_have_a_hash() {
+    let name = rumormill_sim::scenarios::named()[0].name.clone();
+    let hash = |name: &str| match machine().execute(Command::TraceHash { id: 4, name: name.to_owned() }) {
+        Report::TraceHash { id: 4, hash } => hash,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(hash(&name), trace_hash_of(&name).ok_or_else(String::new));
+    assert!(hash("no such").is_err());
+}
