@@ -32,6 +32,8 @@ pub struct RecordingSummary {
     pub is_live: bool,
     /// One sentence for each kind of missing or unreadable data.
     pub gaps: Vec<String>,
+    /// The members whose traces could not be collected.
+    pub missing: Vec<NodeId>,
     /// The latest incidents, oldest first.
     pub incidents: Vec<Incident>,
 }

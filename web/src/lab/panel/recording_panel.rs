@@ -1,14 +1,19 @@
 //! The panel that summarises a recording, and the placeholder shown while no recording is open.
 
 use crate::browser::files::{self, Given};
-use crate::format::{group, nodes, seconds, zone};
+use crate::format::{counted, group, listed, nodes, seconds, zone};
 use crate::protocol::recording_summary::{Incident, RecordingSummary as Recorded};
-use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
+use crate::route::{Route, Section};
+use crate::ui::{Button, ButtonKind, Fact, IconName, Notice, Panel, Tone, fact_list};
 use crate::worker::recording::file::BYTES_MAX;
+use rumormill_core::NodeId;
 use yew::prelude::*;
 
 /// The `id` of the file input.
 const FILE_ID: &str = "trace-file";
+
+/// Maximum number of missing members that are named.
+const MISSING_NAMES_MAX: usize = 24;
 
 /// Renders the button that opens a trace file. It is styled as the primary action if `is_first` is set.
 fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
@@ -76,6 +81,7 @@ pub fn recording(
     html! {
         <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
             <div class="stack">
+                { missing_members(&recorded.missing) }
                 <section aria-label="Incidents" data-testid="recording-incidents">
                     <h3>{ "Incidents" }</h3>
                     if recorded.incidents.is_empty() {
@@ -109,6 +115,26 @@ pub fn recording(
                 </div>
             </div>
         </Panel>
+    }
+}
+
+/// Renders a warning that names the members whose traces could not be collected, if there are any.
+fn missing_members(missing: &[NodeId]) -> Html {
+    if missing.is_empty() {
+        return Html::default();
+    }
+    let mut names: Vec<&str> = missing.iter().take(MISSING_NAMES_MAX).map(NodeId::as_str).collect();
+    let others = counted(missing.len() - names.len(), "other member", "other members");
+    if missing.len() > names.len() {
+        names.push(&others);
+    }
+    html! {
+        <Notice tone={Tone::Warn} title="Incomplete recording" testid="recording-missing">
+            <p>
+                { format!("The events of {} were not collected. To retry, press Replay in ", listed(&names)) }
+                <a href={Route::to(Section::Live, "").to_string()}>{ "Live" }</a>{ "." }
+            </p>
+        </Notice>
     }
 }
 

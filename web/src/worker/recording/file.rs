@@ -1,7 +1,8 @@
 //! Reads and writes trace files: JSON Lines from `rumormill sim run --trace` or the Lab, or the JSON array
 //! from `/api/v1/trace`. Input size is bounded, and damaged records are counted and reported.
 //!
-//! The header line can have the field `facts`, a list of [`NodeFacts`]. Version 0.1 ignores that field.
+//! The header line can have the fields `facts`, a list of [`NodeFacts`], and `missing`, the members whose
+//! traces could not be collected. Older versions ignore them.
 
 use rumormill_api::FactList;
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
@@ -40,6 +41,8 @@ pub struct NodeFacts {
 struct HeaderExtension {
     #[serde(default)]
     facts: Vec<NodeFacts>,
+    #[serde(default)]
+    missing: Vec<NodeId>,
 }
 
 /// Serialises a header, facts and records as JSON Lines.
@@ -48,14 +51,28 @@ pub fn lines<'a>(
     facts: &[NodeFacts],
     records: impl IntoIterator<Item = &'a TraceRecord>,
 ) -> String {
+    partial_lines(header, &[], facts, records)
+}
+
+/// Serialises a recording like [`lines`], and notes that it lacks the traces of the members in `missing`.
+pub fn partial_lines<'a>(
+    header: &TraceHeader,
+    missing: &[NodeId],
+    facts: &[NodeFacts],
+    records: impl IntoIterator<Item = &'a TraceRecord>,
+) -> String {
     let mut lines = serde_json::to_string(header).expect("headers are serialisable");
+    // Remove the header's closing brace to append fields.
+    lines.pop();
+    if !missing.is_empty() {
+        lines += ",\"missing\":";
+        lines += &serde_json::to_string(missing).expect("names are serialisable");
+    }
     if !facts.is_empty() {
-        // Replace the header's closing brace.
-        lines.pop();
         lines += ",\"facts\":";
         lines += &serde_json::to_string(facts).expect("facts are serialisable");
-        lines.push('}');
     }
+    lines.push('}');
     for record in records {
         lines.push('\n');
         lines.push_str(&serde_json::to_string(record).expect("records are serialisable"));
@@ -70,6 +87,8 @@ pub struct Read {
     /// The trace header from the file's first line, if it has one.
     pub header: Option<TraceHeader>,
     pub facts: Vec<NodeFacts>,
+    /// The members whose traces could not be collected.
+    pub missing: Vec<NodeId>,
     /// The records in file order.
     pub records: Vec<TraceRecord>,
     /// The number of unreadable lines.
@@ -130,7 +149,10 @@ impl Read {
                 }
                 self.header = Some(header);
                 match serde_json::from_str(whole) {
-                    Ok(HeaderExtension { facts }) => self.facts = facts,
+                    Ok(HeaderExtension { facts, missing }) => {
+                        self.facts = facts;
+                        self.missing = missing;
+                    }
                     Err(error) => self.damage(format!("line 1: invalid facts: {error}")),
                 }
             } else {

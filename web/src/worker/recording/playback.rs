@@ -140,6 +140,7 @@ impl Recording {
             is_live: !roster.records_lifecycle,
             gaps: gaps(&read, &records, &roster, &ways, in_order, too_late, from_first.then_some(first_us)),
             incidents: incidents(&records),
+            missing: read.missing,
         };
         let cluster = Cluster::new(&roster);
         let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &roster)).collect();

@@ -522,3 +522,15 @@ fn active_count_tracks_membership_changes() {
         }
     }
 }
+
+#[test]
+fn missing_members_survive_export() {
+    let records =
+        crate::worker::recording::file::read(br#"{"at":1,"node":"a","event":"crashed"}"#).unwrap().records;
+    let header = TraceHeader { rumormill_trace: 1, of: String::new(), known: false, live: true };
+    for missing in [Vec::new(), vec![NodeId::new("b").unwrap()]] {
+        let text = crate::worker::recording::file::partial_lines(&header, &missing, &[], &records);
+        let recording = Recording::open(1, String::new(), text.as_bytes()).unwrap();
+        assert_eq!(recording.summary().missing, missing);
+    }
+}
