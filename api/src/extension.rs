@@ -4,6 +4,8 @@
 //! non-exhaustive extension struct, and [`Extended`] serialises both as one flat JSON object. Every extension
 //! field is optional, because an older node omits it.
 
+use crate::Role;
+use crate::incidents::NodeMaintenance;
 use serde::{Deserialize, Serialize};
 
 /// A released response struct and its extension, serialised as a single JSON object.
@@ -102,6 +104,12 @@ pub struct IncidentExtension {
     /// For an incident of a member, the names of up to 32 services that the member had when the incident began.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub affected: Vec<String>,
+    /// For an incident of an instance, the name of its service. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_name: Option<String>,
+    /// Whether the instance was down because of maintenance. Absent if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
 }
 
 /// An incident with all its fields.
@@ -110,9 +118,30 @@ pub type ExtendedIncident = Extended<crate::IncidentView, IncidentExtension>;
 /// The complete response of `GET incidents`.
 #[non_exhaustive]
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = IncidentList))]
 pub struct ExtendedIncidentList {
     /// The incidents, oldest first.
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<crate::IncidentView>))]
     pub incidents: Vec<ExtendedIncident>,
+    /// The nodes that are in maintenance now. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub maintenance: Vec<NodeMaintenance>,
+}
+
+/// Request body of `POST codes`, which creates a one-time login code for the dashboard.
+// `Extended` cannot reject unknown fields, so this struct repeats those of `CodeBody`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = CodeBody))]
+pub struct NamedCodeBody {
+    /// Role granted to the dashboard that presents the code.
+    pub role: Role,
+    /// Validity period of the code, in milliseconds. The default is one minute and the maximum is one hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<u64>,
+    /// Name that the history records for the session's writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
 }
 
 /// A [`KeyList`](crate::KeyList) with entries of any type, such as one that includes the [`EntryExtension`].

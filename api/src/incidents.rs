@@ -39,6 +39,26 @@ pub struct IncidentView {
     /// When the incident ended, in microseconds since the Unix epoch, or null while it is open.
     pub until_us: Option<u64>,
     /// The state that followed: a member's status, a service's health, `restarted`, `withdrawn`, `gone with
-    /// its node`, `removed` if the member was purged, or `expired` for a merge. Null while the incident is open.
+    /// its node`, `maintenance`, `removed` if the member was purged, or `expired` for a merge. Null while the
+    /// incident is open.
     pub then: Option<String>,
+}
+
+/// A node whose instances are all in maintenance, including those that it registers later.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct NodeMaintenance {
+    /// The node's name.
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
+    pub node: NodeId,
+    /// The reason for maintenance.
+    pub reason: String,
+}
+
+impl NodeMaintenance {
+    /// Creates an entry.
+    pub fn new(node: NodeId, reason: String) -> Self {
+        Self { node, reason }
+    }
 }

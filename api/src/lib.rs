@@ -6,6 +6,8 @@
 #![forbid(unsafe_code)]
 
 pub mod http;
+#[doc(hidden)]
+pub mod causes;
 pub mod cluster;
 mod compat;
 mod extension;
@@ -24,6 +26,8 @@ pub mod text;
 pub mod values;
 
 pub use cluster::{ClusterView, DnsView, OwnerList};
+#[doc(hidden)]
+pub use extension::NamedCodeBody;
 pub use extension::{
     CapacityLevel, CapacityView, EntryExtension, Extended, ExtendedIncident, ExtendedIncidentList,
     ExtendedStatus, IncidentExtension, ProblemExtension, StatusExtension,

@@ -15,13 +15,13 @@ use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::Reader;
 use crate::runtime::gate::Need;
-use crate::trust::{InvalidTokenId, TokenId};
+use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use rumormill_api::{
-    CodeBody, CodeView, ExtendedIncidentList, ExtendedStatus, IncidentList, JoinBody, JoiningView,
-    MemberList, MinuteList, Problem, RevokeBody, Role, StatusView,
+    CodeView, ExtendedIncidentList, ExtendedStatus, JoinBody, JoiningView, MemberList, MinuteList,
+    NamedCodeBody, Problem, RevokeBody, Role, StatusView,
 };
 use rumormill_core::NodeId;
 use std::time::Duration;
@@ -122,10 +122,10 @@ fn member_name(text: &str) -> Result<NodeId, Failure> {
 
 /// Lists the periods in which this node saw a member not alive or a service not up.
 #[utoipa::path(get, path = "/incidents", tag = "cluster", responses(
-    (status = 200, description = "The latest 256 incidents, oldest first", body = IncidentList),
+    (status = 200, description = "The latest 256 incidents, oldest first", body = ExtendedIncidentList),
 ))]
 async fn incidents(State(node): State<NodeHandle>) -> Result<Json<ExtendedIncidentList>, Failure> {
-    Ok(Json(node.call(|driver| driver.listener.incidents.list()).await?))
+    Ok(Json(node.call(|driver| driver.listener.incidents.report(&driver.engine)).await?))
 }
 
 /// Returns the node's per-minute statistics for the last 24 hours.
@@ -137,15 +137,21 @@ async fn minutes(reader: Reader) -> Result<Json<MinuteList>, Failure> {
 }
 
 /// Issues a one-time login code for this node's dashboard. Requires the cluster key.
-#[utoipa::path(post, path = "/codes", tag = "access", request_body = CodeBody, responses(
+#[utoipa::path(post, path = "/codes", tag = "access", request_body = NamedCodeBody, responses(
     (status = 200, description = "The code. Append `#code=` and the code to the dashboard's URL", body = CodeView),
 ))]
 async fn make_code(
     Extension(authenticator): Extension<Authenticator>,
-    Body(body): Body<CodeBody>,
-) -> Json<CodeView> {
+    Body(body): Body<NamedCodeBody>,
+) -> Result<Json<CodeView>, Failure> {
+    let mut claims = Claims::new(body.role);
+    if let Some(name) = &body.name {
+        claims = claims.named(name).map_err(|error| {
+            problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", error.to_string())
+        })?;
+    }
     let lifetime = body.ttl_ms.map_or(CODE_LIFETIME, Duration::from_millis);
-    Json(CodeView { code: authenticator.code(body.role, lifetime) })
+    Ok(Json(CodeView { code: authenticator.code(claims, lifetime) }))
 }
 
 /// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is

@@ -17,7 +17,7 @@ use crate::trust::tls::{Binding, FIRST_BYTE};
 use crate::trust::{BadToken, Claims, Invalidated, KEY, Proofs, ROLE, Stream, TOKEN_PREFIX, badge, file};
 use axum::http::request::Parts;
 use axum::http::{Extensions, HeaderValue, header};
-use rumormill_api::{Protection, Role};
+use rumormill_api::Protection;
 use rumormill_core::{Address, NodeId};
 use std::io;
 use std::path::PathBuf;
@@ -135,8 +135,8 @@ impl Authenticator {
 
     /// Issues a one-time login code for the dashboard. Returns `None` if the cluster has no key, because no
     /// login is needed.
-    pub(super) fn code(&self, role: Role, lifetime: Duration) -> Option<String> {
-        self.proofs.as_ref().map(|_| self.codes.make(role, lifetime, clock::since_boot()))
+    pub(super) fn code(&self, claims: Claims, lifetime: Duration) -> Option<String> {
+        self.proofs.as_ref().map(|_| self.codes.make(claims, lifetime, clock::since_boot()))
     }
 
     /// Derives from `token` a token that is valid only at `node` and has the same lifetime.
@@ -177,8 +177,8 @@ impl Authenticator {
                 let is_valid = self.codes.is_valid(shown, clock::since_boot());
                 return Err(if is_valid { Refusal::UnredeemedCode } else { Refusal::Code });
             }
-            let role = self.codes.take(shown, clock::since_boot()).ok_or(Refusal::Code)?;
-            Some(proofs.token(&Claims::new(role), PAGE_LIFETIME, now))
+            let claims = self.codes.take(shown, clock::since_boot()).ok_or(Refusal::Code)?;
+            Some(proofs.token(&claims, PAGE_LIFETIME, now))
         } else {
             None
         };

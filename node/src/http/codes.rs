@@ -3,9 +3,8 @@
 //! A URL that contained a token would work for anyone who found it later. A login URL therefore contains a
 //! code that is short-lived, single-use and valid at one node only. The dashboard exchanges it for a token.
 
-use crate::trust::random;
+use crate::trust::{Claims, random};
 use data_encoding::BASE64URL_NOPAD;
-use rumormill_api::Role;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -22,10 +21,10 @@ pub(super) const CODE_LIFETIME_MAX: Duration = Duration::from_secs(3_600);
 /// Maximum number of unused codes. Beyond it, the oldest is evicted.
 const CODES_MAX: usize = 64;
 
-/// The unused codes with their roles and expiry times. The times are on the boot clock, which advances during
+/// The unused codes with their claims and expiry times. The times are on the boot clock, which advances during
 /// system suspend.
 #[derive(Default)]
-pub(super) struct Codes(Mutex<Vec<(String, Role, Duration)>>);
+pub(super) struct Codes(Mutex<Vec<(String, Claims, Duration)>>);
 
 impl fmt::Debug for Codes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -34,8 +33,8 @@ impl fmt::Debug for Codes {
 }
 
 impl Codes {
-    /// Issues a code for `role`.
-    pub(super) fn make(&self, role: Role, lifetime: Duration, now: Duration) -> String {
+    /// Issues a code for a session with `claims`.
+    pub(super) fn make(&self, claims: Claims, lifetime: Duration, now: Duration) -> String {
         let secret = random::bytes::<16>();
         let code = format!("{CODE_PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,7 +42,7 @@ impl Codes {
         if codes.len() == CODES_MAX {
             codes.remove(0);
         }
-        codes.push((code.clone(), role, now + lifetime.min(CODE_LIFETIME_MAX)));
+        codes.push((code.clone(), claims, now + lifetime.min(CODE_LIFETIME_MAX)));
         code
     }
 
@@ -54,29 +53,30 @@ impl Codes {
     }
 
     /// Redeems a code. Returns `None` if it is unknown, already used or expired.
-    pub(super) fn take(&self, code: &str, now: Duration) -> Option<Role> {
+    pub(super) fn take(&self, code: &str, now: Duration) -> Option<Claims> {
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let at = codes.iter().position(|(known, ..)| known == code)?;
-        let (_, role, ends) = codes.remove(at);
-        (ends > now).then_some(role)
+        let (_, claims, ends) = codes.remove(at);
+        (ends > now).then_some(claims)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rumormill_api::Role;
 
     #[test]
     fn code_is_single_use_and_expires() {
         let (codes, now) = (Codes::default(), Duration::from_secs(1));
-        let code = codes.make(Role::Read, CODE_LIFETIME, now);
+        let code = codes.make(Claims::new(Role::Read), CODE_LIFETIME, now);
         assert_eq!(codes.take("rmc1.other", now), None);
-        assert_eq!(codes.take(&code, now), Some(Role::Read));
+        assert_eq!(codes.take(&code, now), Some(Claims::new(Role::Read)));
         assert_eq!(codes.take(&code, now), None, "already used");
-        let code = codes.make(Role::Admin, Duration::MAX, now);
+        let code = codes.make(Claims::new(Role::Admin), Duration::MAX, now);
         assert_eq!(codes.take(&code, now + CODE_LIFETIME_MAX), None, "expired");
-        let first = codes.make(Role::Read, CODE_LIFETIME, now);
-        (0..CODES_MAX).for_each(|_| drop(codes.make(Role::Read, CODE_LIFETIME, now)));
+        let first = codes.make(Claims::new(Role::Read), CODE_LIFETIME, now);
+        (0..CODES_MAX).for_each(|_| drop(codes.make(Claims::new(Role::Read), CODE_LIFETIME, now)));
         assert_eq!(codes.take(&first, now), None, "evicted by newer codes");
     }
 }

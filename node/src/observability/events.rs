@@ -307,6 +307,9 @@ impl Listener<Store> for Events {
             self.cluster.send_modify(|_| {});
         }
         self.incidents.on_event(&event, engine.members(), now);
+        if matches!(event, Event::Round { .. }) {
+            self.incidents.classify(engine.instances());
+        }
         let change = self.remember(&event, now);
         self.subscriptions.on_event(&event, change.as_ref(), now);
         self.note(TraceEvent::Node(event), now);

@@ -4,9 +4,11 @@
 //! On a busy node the trace covers only seconds, whereas incidents are still available when an operator
 //! investigates hours later.
 
+use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{Extended, ExtendedIncident, ExtendedIncidentList, IncidentExtension, IncidentView};
 use rumormill_core::{
-    Duration, Event, Generation, Health, Instant, Member, Members, NodeId, Service, Status,
+    CheckResult, Duration, Engine, Event, Generation, Health, Instance, Instant, Member, Members, NodeId,
+    Service, Status, Store,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -58,6 +60,8 @@ pub(crate) struct Incidents {
     last_inactive: Option<NodeId>,
     /// The latest link failures, oldest first.
     failed: VecDeque<(NodeId, Instant, String)>,
+    /// The time of the latest event of a failing instance that [`Self::classify`] has not handled yet.
+    unclassified: Option<Instant>,
 }
 
 impl Incidents {
@@ -116,7 +120,13 @@ impl Incidents {
                         self.note_began_earlier((node, Some(name)));
                     }
                     self.services.extend(health.map(|_| service));
-                    self.explain((node, Some(name)), reason);
+                    if let Some(index) = self.open_index((node, Some(name))) {
+                        self.unclassified = Some(now);
+                        // A later reason may belong to a new incident, which `classify` decides.
+                        if self.kept[index].extension.service_name.is_none() {
+                            self.explain((node, Some(name)), reason);
+                        }
+                    }
                 } else {
                     self.note((node, Some(name)), "gone with its node", false, members, now);
                 }
@@ -153,19 +163,55 @@ impl Incidents {
         self.explain((via, Some(MERGE_SUBJECT)), &reason);
     }
 
-    /// Returns all incidents that are kept.
-    pub(crate) fn list(&self) -> ExtendedIncidentList {
+    /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events
+    /// contain neither fact. This visits all instances, so it runs once per round instead of once per event.
+    pub(crate) fn classify<'a>(&mut self, instances: impl Iterator<Item = (&'a Member, Arc<Instance>)>) {
+        let Some(changed) = self.unclassified.take() else { return };
+        for (member, instance) in instances {
+            let is_maintenance = instance.maintenance.is_some();
+            if !is_maintenance && instance.service.health == Health::Up {
+                continue;
+            }
+            let subject = (&member.id, Some(instance.id.as_str()));
+            let Some(mut index) = self.open_index(subject) else { continue };
+            let Extended { base, extension, .. } = &mut self.kept[index];
+            if extension.service_name.is_some() && extension.maintenance != is_maintenance {
+                let state = base.state.clone();
+                base.until_us = Some(changed.as_micros());
+                base.then = Some(if is_maintenance { "maintenance".to_owned() } else { state.clone() });
+                self.begin(subject, &state, &Run::of(Some(member)), changed);
+                index = self.kept.len() - 1;
+            }
+            let Extended { base, extension, .. } = &mut self.kept[index];
+            base.reason = instance.held_down(member.status).unwrap_or(&instance.service.reason).to_owned();
+            extension.service_name = Some(instance.service.name.clone());
+            extension.maintenance = is_maintenance;
+        }
+    }
+
+    /// Returns all incidents that are kept, and the nodes that are in maintenance.
+    pub(crate) fn report(&mut self, engine: &Engine<Store>) -> ExtendedIncidentList {
+        self.classify(engine.instances());
         let mut list = ExtendedIncidentList::default();
         list.incidents.clone_from(&self.kept);
+        for member in engine.members().iter() {
+            let checks = engine.node_checks(member);
+            if let Some(check) = checks.iter().find(|check| check.kind == CheckResult::MAINTENANCE) {
+                list.maintenance.push(NodeMaintenance::new(member.id.clone(), check.output.clone()));
+            }
+        }
         list
     }
 
-    fn open(&mut self, (node, service): (&NodeId, Option<&str>)) -> Option<&mut IncidentView> {
-        self.kept
-            .iter_mut()
-            .rev()
-            .map(|it| &mut it.base)
-            .find(|it| it.until_us.is_none() && it.node == *node && it.service.as_deref() == service)
+    fn open_index(&self, (node, service): (&NodeId, Option<&str>)) -> Option<usize> {
+        self.kept.iter().rposition(|Extended { base, .. }| {
+            base.until_us.is_none() && base.node == *node && base.service.as_deref() == service
+        })
+    }
+
+    fn open(&mut self, subject: (&NodeId, Option<&str>)) -> Option<&mut IncidentView> {
+        let index = self.open_index(subject)?;
+        Some(&mut self.kept[index].base)
     }
 
     fn note_began_earlier(&mut self, subject: (&NodeId, Option<&str>)) {
@@ -254,7 +300,7 @@ mod tests {
     }
 
     fn views(incidents: &Incidents) -> Vec<IncidentView> {
-        incidents.list().incidents.into_iter().map(|it| it.base).collect()
+        incidents.kept.clone().into_iter().map(|it| it.base).collect()
     }
 
     /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
@@ -354,8 +400,7 @@ mod tests {
         update(2, Status::Alive, "mail", true);
         update(2, Status::Down, "mail", true);
         update(3, Status::Alive, "search", true);
-        let affected: Vec<_> =
-            incidents.list().incidents.into_iter().map(|it| it.extension.affected).collect();
+        let affected: Vec<_> = incidents.kept.clone().into_iter().map(|it| it.extension.affected).collect();
         assert_eq!(affected, [["shop"], ["mail"]]);
     }
 
@@ -461,5 +506,33 @@ mod tests {
         play(&mut incidents, "b", &[(1, Status::Suspect), (1, Status::Alive)].repeat(KEPT_MAX));
         let list = views(&incidents);
         assert_eq!((list.len(), list[0].node.as_str()), (KEPT_MAX, "a"));
+    }
+
+    #[test]
+    fn maintenance_of_a_failing_instance_is_a_separate_incident() {
+        let mut incidents = Incidents::default();
+        let member = Member::new(NodeId::new("c").expect("valid"), Generation(1), Status::Alive, address());
+        let members = [member.clone()].into_iter().collect();
+        for (output, maintenance) in
+            [("HTTP 500", None), ("HTTP 503", None), ("HTTP 503", Some("upgrade")), ("refused", None)]
+        {
+            let service = Service { health: Health::Down, reason: output.to_owned(), ..Service::new("web") };
+            let mut instance = Instance::new(service);
+            instance.maintenance = maintenance.map(str::to_owned);
+            let reason = maintenance.unwrap_or(output).into();
+            let event = Event::Service {
+                node: member.id.clone(),
+                name: "web".into(),
+                health: Some(Health::Down),
+                reason,
+            };
+            incidents.on_event(&event, &members, Instant::ZERO);
+            incidents.classify([(&member, Arc::new(instance))].into_iter());
+        }
+        let kept = incidents
+            .kept
+            .iter()
+            .map(|incident| (incident.base.reason.as_str(), incident.extension.maintenance));
+        assert_eq!(kept.collect::<Vec<_>>(), [("HTTP 503", false), ("upgrade", true), ("refused", false)]);
     }
 }

@@ -127,7 +127,9 @@ impl<'a> Source<'a> {
     pub(super) async fn incidents(&self) -> Result<ExtendedIncidentList, QueryError> {
         match &self.peer {
             Some(peer) => peer.get("incidents").await,
-            None => Ok(self.reader.node().call(|driver| driver.listener.incidents.list()).await?),
+            None => {
+                Ok(self.reader.node().call(|driver| driver.listener.incidents.report(&driver.engine)).await?)
+            }
         }
     }
 

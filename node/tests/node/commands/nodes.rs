@@ -50,6 +50,8 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     let listen = second.listen().to_owned();
     drop(second);
     first.holds("second", "down");
+    let status = succeeds(&["status", "--url", &first.url]);
+    assert!(status.contains("\nincident  [critical] second is down; since "), "{status}");
     let second = Process::start("second", &listen, &["--join", &first.url]);
     first.holds("second", "alive");
     until("the store to resynchronise", || {
@@ -164,4 +166,12 @@ fn rolling_restart_loses_no_data() {
         nodes[2].logged("no other node is known to have them")
     });
     assert_eq!(nodes[0].times_logged("some keys may be lost"), 0);
+}
+
+#[test]
+fn dashboard_rejects_a_name_that_it_cannot_record() {
+    let node = Process::start("a", "127.0.0.1:0", &["--insecure"]);
+    let command = |name| ["dashboard", "--insecure", "--url", node.url.as_str(), "--name", name];
+    fails(&command("two words"), 2, &["--name", "ASCII letters"]);
+    fails(&command("alice"), 1, &["no cluster key"]);
 }

@@ -1,4 +1,4 @@
-use crate::commands::{Process, fails, free_ports, rumormill};
+use crate::commands::{Process, fails, free_ports, rumormill, succeeds, until};
 use std::io::{Write, read_to_string};
 use std::net::{TcpListener, TcpStream};
 
@@ -23,4 +23,20 @@ fn unusable_settings_prevent_the_start() {
     fails(&["run", "--listen", "127.0.0.1:0", "--consul", "no address"], 2, &["'consul' cannot be"]);
     let output = rumormill(&["run", "--print-config"]).env("RUMORMILL_CONSUL_DATACENTER", "a b").output();
     assert_eq!(output.expect("the binary runs").status.code(), Some(2));
+}
+
+#[test]
+fn status_names_the_maintenance_of_a_node_without_instances() {
+    let address = free_ports(1);
+    let node = Process::start("a", "127.0.0.1:0", &["--consul", &address, "--insecure"]);
+    for (enable, expected) in [(true, "[info] a is in maintenance; kernel"), (false, "none")] {
+        let request = format!("PUT /v1/agent/maintenance?enable={enable}&reason=kernel HTTP/1.0\r\n\r\n");
+        let mut stream = TcpStream::connect(&address).expect("the node listens");
+        stream.write_all(request.as_bytes()).expect("the node reads");
+        read_to_string(stream).expect("the node responds");
+        until(expected, || {
+            let status = succeeds(&["status", "--insecure", "--url", &node.url]);
+            status.ends_with(&format!("incident  {expected}\n")).then_some(())
+        });
+    }
 }

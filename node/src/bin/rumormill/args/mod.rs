@@ -130,6 +130,9 @@ pub(crate) struct DashboardArgs {
     /// The dashboard's role: read, write or admin
     #[arg(long, default_value_t = Role::Admin)]
     pub(crate) role: Role,
+    /// Name that the history records for the session's writes, such as alice. Requires a cluster key
+    #[arg(long)]
+    pub(crate) name: Option<String>,
     /// Print the link without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,

@@ -2,6 +2,7 @@
 //! response.
 
 mod delete;
+mod incidents;
 
 use super::connect::{Method, client, explain, plain, preview, print_json};
 use super::{backup, keyring, owners, service};
@@ -133,6 +134,8 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", names(dns))));
+    let incidents = incidents::summary(&client, &status).await;
+    let rows = rows.chain(incidents.into_iter().map(|line| ("incident", line)));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 

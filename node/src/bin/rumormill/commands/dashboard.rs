@@ -4,16 +4,26 @@
 
 use super::connect;
 use crate::args::DashboardArgs;
+use crate::support::exit::Exit;
 use crate::support::output::print;
-use rumormill_api::{CodeBody, CodeView, Role};
+use anyhow::{Context, ensure};
+use rumormill_api::{CodeView, NamedCodeBody, Role};
 use rumormill_node::client::{Client, ClientError};
+use rumormill_node::trust::Claims;
 use std::io::{IsTerminal, stdout};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
+    if let Some(name) = &args.name {
+        Claims::new(args.role).named(name).context("invalid --name").map_err(Exit::usage)?;
+    }
     let client = connect::client(&args.target)?;
-    let link = link(&client, args.role, None).await.map_err(connect::explain)?;
+    let link = link(&client, args.role, args.name.clone(), None).await.map_err(connect::explain)?;
+    ensure!(
+        args.name.is_none() || link.contains("#code="),
+        "cannot record a name, because the node has no cluster key; omit --name"
+    );
     print(&format!("{link}\n"))?;
     if !args.no_open && stdout().is_terminal() && !open(&link) {
         println!("Failed to start a browser. Open the link manually.");
@@ -26,10 +36,11 @@ pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
 pub(crate) async fn link(
     client: &Client,
     role: Role,
+    name: Option<String>,
     lifetime: Option<Duration>,
 ) -> Result<String, ClientError> {
     let ttl_ms = lifetime.map(|lifetime| u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
-    let body = CodeBody { role, ttl_ms };
+    let body = NamedCodeBody { role, ttl_ms, name };
     let made: CodeView = client.send(hyper::Method::POST, "codes", Some(&body)).await?;
     let code = made.code.map_or_else(String::new, |code| format!("#code={code}"));
     Ok(format!("{}/{code}", client.url()))

@@ -100,8 +100,9 @@ pub(crate) fn print_nodes(specs: &[NodeSpec], pid: impl Fn(usize) -> u32) {
 pub(crate) async fn announce(args: &DemoArgs, specs: &[NodeSpec], keys: Option<&Keys>) -> anyhow::Result<()> {
     let client = client(&specs[0], keys)?;
     // Login codes are single-use, so the printed link and the browser each get their own.
-    let link =
-        async || dashboard::link(&client, Role::Admin, Some(LINK_LIFETIME)).await.map_err(connect::explain);
+    let link = async || {
+        dashboard::link(&client, Role::Admin, None, Some(LINK_LIFETIME)).await.map_err(connect::explain)
+    };
     println!("\nDashboard: {}", link().await?);
     if keys.is_some() {
         // Use the path that the binary was started with, because it may not be on `PATH`.

@@ -1,0 +1,208 @@
+//! The input and the output of the grouping.
+
+use crate::incidents::NodeMaintenance;
+use crate::{ExtendedIncident, IncidentExtension, IncidentView, InstanceView, MemberView};
+use rumormill_core::NodeId;
+use rumormill_core::sort::sort;
+
+/// The outcome of an instance's incident if its node became inactive.
+pub const NODE_LOST: &str = "gone with its node";
+
+/// Returns `true` if a member is a browser tab. Closing a tab is routine, so its absence is not a failure.
+pub fn is_browser_tab(member: &MemberView) -> bool {
+    member.address.is_none() && !member.is_self
+}
+
+/// Removes the timestamp that a health check puts before its output.
+pub fn untimed(output: &str) -> &str {
+    let parts = output.strip_prefix("since ").and_then(|rest| rest.split_once("Z: "));
+    parts.map_or(output, |(_, rest)| rest)
+}
+
+/// One node's knowledge of the cluster. The order of the lists does not matter.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Input<'a> {
+    /// The current members.
+    pub members: &'a [&'a MemberView],
+    /// The current instances.
+    pub instances: &'a [InstanceView],
+    /// The nodes that are in maintenance.
+    pub maintenance: &'a [NodeMaintenance],
+    /// The incident records, with one witness for each incident.
+    pub records: &'a [Record],
+    /// The records of all witnesses for which [`Record::is_reconnection`] is true. They prove partitions.
+    pub reconnections: &'a [Record],
+}
+
+/// An incident, and the node that recorded it.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq)]
+pub struct Record {
+    /// The fields that all versions report.
+    pub view: IncidentView,
+    /// The fields that older versions omit.
+    pub extension: IncidentExtension,
+    /// The node that recorded the incident.
+    pub witness: NodeId,
+}
+
+impl Record {
+    /// Attributes an incident to the node that recorded it.
+    pub fn new(incident: ExtendedIncident, witness: NodeId) -> Self {
+        Self { view: incident.base, extension: incident.extension, witness }
+    }
+
+    /// Returns `true` if a member was unreachable and returned without a restart.
+    pub fn is_reconnection(&self) -> bool {
+        self.view.service.is_none() && self.view.then.as_deref() == Some("alive")
+    }
+}
+
+/// How urgently a failure needs attention. The most urgent sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// A node is down, a service has no usable instance, or two clusters have merged.
+    Critical,
+    /// Any other open failure.
+    Warning,
+    /// Maintenance, or a resolved failure.
+    Info,
+}
+
+impl Severity {
+    /// Returns the name in lower case.
+    pub fn as_str(self) -> &'static str {
+        ["critical", "warning", "info"][self as usize]
+    }
+}
+
+/// The state of a node or an instance during a symptom. The worst sorts first.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    /// The node connected two clusters that both had data.
+    Merged,
+    /// The node or instance is down, or in a state that this version does not know.
+    Down,
+    /// The node is suspected.
+    Suspect,
+    /// The instance is degraded.
+    Degraded,
+    /// The node restarted before it was suspected.
+    Restarted,
+    /// The node left gracefully.
+    Left,
+    /// The node or instance is in maintenance.
+    Maintenance,
+}
+
+impl State {
+    /// Returns the name in lower case.
+    pub fn as_str(self) -> &'static str {
+        ["merged", "down", "suspected", "degraded", "restarted", "left", "maintenance"][self as usize]
+    }
+}
+
+/// A period in which one node or one instance was unhealthy. Symptoms sort by their start.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Symptom {
+    /// The start in microseconds since the Unix epoch, or `None` if no record has it.
+    pub since_us: Option<u64>,
+    /// The end in the same unit, or `None` while the symptom is open.
+    pub until_us: Option<u64>,
+    /// Whether the symptom may have begun before `since_us`.
+    pub began_earlier: bool,
+    /// The affected node, or the node of the affected instance.
+    pub node: NodeId,
+    /// The ID of the instance, or `None` for a symptom of the node.
+    pub instance: Option<String>,
+    /// The service of the instance, or the services of the node.
+    pub services: Vec<String>,
+    /// The state of the node or instance.
+    pub state: State,
+    /// The check output, connection error or reason for maintenance. Empty if unknown.
+    pub reason: String,
+    /// The state that followed, as in [`IncidentView::then`].
+    pub then: Option<String>,
+    /// The node that recorded the start.
+    pub witness: Option<NodeId>,
+}
+
+/// The common cause of a group's symptoms.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    /// Two clusters that both had data have merged.
+    Merge,
+    /// Instances of this service fail on running nodes.
+    Service(String),
+    /// All services on this running node fail, and they fail nowhere else.
+    Host(NodeId),
+    /// Nodes do not respond. They may have crashed, or be on the other side of a partition.
+    Unreachable,
+    /// Two sets of running nodes marked each other as down. The larger set comes first.
+    Partition([Vec<NodeId>; 2]),
+    /// Nodes restarted before they were suspected.
+    Restart,
+    /// Nodes left gracefully.
+    Leave,
+    /// This node is in maintenance.
+    NodeMaintenance(NodeId),
+    /// Instances are in maintenance for this reason.
+    Maintenance(String),
+}
+
+/// The symptoms that have one cause. They are either all open or all resolved.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Group {
+    /// The common cause.
+    pub cause: Cause,
+    /// The severity, which applies to all symptoms.
+    pub severity: Severity,
+    /// A few words for a status line, such as `auth is down`.
+    pub headline: String,
+    /// The headline and the impact, such as `auth is down: 20 of 20 instances`.
+    pub title: String,
+    /// The most frequent reason of the worst symptoms. Empty if unknown.
+    pub reason: String,
+    /// The start in microseconds since the Unix epoch, or `None` if no record has it.
+    pub since_us: Option<u64>,
+    /// Whether the failure may have begun before `since_us`.
+    pub began_earlier: bool,
+    /// The end in the same unit, or `None` while the group is open.
+    pub until_us: Option<u64>,
+    /// The affected services, starting with those that have no usable instance.
+    pub services: Vec<String>,
+    /// The symptoms, oldest first. There is at least one.
+    pub symptoms: Vec<Symptom>,
+    /// The number of affected instances whose service has no usable instance.
+    pub(super) outage_size: usize,
+    /// The number of affected instances that are down.
+    pub(super) instance_count: usize,
+}
+
+impl Group {
+    /// Returns `true` until the group is resolved.
+    pub fn is_open(&self) -> bool {
+        self.until_us.is_none()
+    }
+
+    /// Returns `true` if the group is open and is not maintenance.
+    pub fn needs_attention(&self) -> bool {
+        self.severity != Severity::Info
+    }
+
+    /// Returns the nodes that have symptoms, sorted by name.
+    pub fn nodes(&self) -> Vec<&NodeId> {
+        distinct(self.symptoms.iter().map(|symptom| &symptom.node).collect())
+    }
+}
+
+/// Sorts items and removes duplicates.
+pub(super) fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
+    sort(&mut items);
+    items.dedup();
+    items
+}

@@ -1,0 +1,68 @@
+//! The open incidents that `rumormill status` prints, grouped as in the dashboard.
+
+use rumormill_api::causes::{self, Group, Input, Record};
+use rumormill_api::{ExtendedIncidentList, MemberList, StatusView};
+use rumormill_node::client::{Client, ClientError};
+use rumormill_node::history::format_time;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Maximum number of incidents that are printed.
+const LINES_MAX: usize = 10;
+
+/// Time limit for the additional requests, so that they cannot hold back the rest of the status.
+const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+/// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
+/// on a node that is not ready.
+pub(super) async fn summary(client: &Client, status: &StatusView) -> Vec<String> {
+    let groups = match timeout(TIME_LIMIT, open_groups(client, status)).await {
+        Ok(Ok(groups)) if groups.is_empty() => return vec!["none".to_owned()],
+        Ok(Ok(groups)) => groups,
+        Ok(Err(error)) => return vec![format!("unknown: {error}")],
+        Err(_) => return vec!["unknown: the node did not list its instances in time".to_owned()],
+    };
+    let mut lines: Vec<String> = groups.iter().take(LINES_MAX).map(describe).collect();
+    if groups.len() > LINES_MAX {
+        lines.push(format!("and {} more; see `rumormill dashboard`", groups.len() - LINES_MAX));
+    }
+    lines
+}
+
+async fn open_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {
+    let members: MemberList = client.get("members").await?;
+    let members: Vec<_> = members.members.iter().collect();
+    let instances = client.instances().await?;
+    // Version 0.1.0 records no incidents, so its failures have no start time.
+    let list = if status.version == "0.1.0" {
+        ExtendedIncidentList::default()
+    } else {
+        client.get("incidents").await?
+    };
+    let records: Vec<_> =
+        list.incidents.into_iter().map(|incident| Record::new(incident, status.node.clone())).collect();
+    let mut groups = causes::group(&Input {
+        members: &members,
+        instances: &instances,
+        maintenance: &list.maintenance,
+        records: &records,
+        reconnections: &[],
+    });
+    groups.retain(Group::is_open);
+    Ok(groups)
+}
+
+fn describe(group: &Group) -> String {
+    let mut line = format!("[{}] {}", group.severity.as_str(), group.title);
+    if let Some(since_us) = group.since_us {
+        line += &format!("; since {}", format_time(since_us));
+    }
+    if group.began_earlier {
+        line += " or earlier";
+    }
+    if !group.reason.is_empty() {
+        line += &format!("; {}", group.reason);
+    }
+    // Check output must not control the terminal.
+    line.replace(char::is_control, " ")
+}
