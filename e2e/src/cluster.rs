@@ -70,6 +70,11 @@ impl Cluster {
         cluster
     }
 
+    /// Makes later requests with an admin token that has this name.
+    pub fn use_token_named(&mut self, name: &str) {
+        self.token = Some(shell(&format!("rumormill token --role admin --name {name}")));
+    }
+
     /// Returns the number of nodes that were started.
     pub fn nodes(&self) -> u16 {
         self.nodes

@@ -1,5 +1,6 @@
 //! Human-readable formatting of numbers, durations and times of day.
 
+pub use rumormill_api::causes::untimed;
 use rumormill_core::Instant;
 use std::{cell::Cell, cmp::Ordering};
 
@@ -182,11 +183,6 @@ pub fn when(at_us: u64, now_us: u64) -> String {
         1 => format!("{time} yesterday"),
         days => format!("{time}, {days} days ago"),
     }
-}
-
-/// Removes the timestamp that a health check puts before its output, for tables that have a time column.
-pub fn untimed(output: &str) -> &str {
-    output.strip_prefix("since ").and_then(|rest| rest.split_once("Z: ")).map_or(output, |(_, rest)| rest)
 }
 
 #[cfg(test)]

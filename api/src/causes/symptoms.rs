@@ -134,7 +134,7 @@ fn from_record(record: &Record, input: &Input<'_>) -> Symptom {
         }
         None if !view.reason.is_empty() => {
             let error = view.reason.trim_start_matches("the connection failed: ");
-            symptom.reason = format!("Connection failed: {error}");
+            symptom.reason = format!("Connection failed: {}", error.trim_start_matches("the connection "));
         }
         _ => {}
     }

@@ -1,6 +1,8 @@
 //! Tests of the Live view against real nodes, each in its own process.
 
 mod audience;
+mod causes;
+mod editor;
 mod export;
 mod history;
 mod incidents;
@@ -10,11 +12,13 @@ mod member;
 mod mock_node;
 mod navigation;
 mod page;
+mod partition;
 mod propagation;
 mod replay;
 mod robustness;
 mod sign_in;
 mod topology;
+mod undo;
 
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, with_axe};
@@ -169,8 +173,8 @@ async fn dashboard_writes_reach_all_nodes() {
     wait_for_members(&browser, "down", 1).await;
     let first = "return document.querySelector('[data-testid=live-member]').dataset.member";
     assert_eq!(browser.script(first, vec![]).await, "n5", "unhealthy members are listed first");
-    browser.text("[data-testid=status-chip]", |text| text.starts_with("n5 down")).await;
-    wait_for_text(&browser, "live-announcer", &["n5 down"]).await;
+    browser.text("[data-testid=status-chip]", |text| text.starts_with("n5 is down")).await;
+    wait_for_text(&browser, "live-announcer", &["n5 is down"]).await;
     browser.assert_quiet_console().await;
 }
 

@@ -147,7 +147,12 @@ async fn make_code(
     let mut claims = Claims::new(body.role);
     if let Some(name) = &body.name {
         claims = claims.named(name).map_err(|error| {
-            problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-body", "Invalid request body", error.to_string())
+            problem(
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "invalid-body",
+                "Invalid request body",
+                error.to_string(),
+            )
         })?;
     }
     let lifetime = body.ttl_ms.map_or(CODE_LIFETIME, Duration::from_millis);

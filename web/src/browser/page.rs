@@ -309,6 +309,17 @@ pub fn reveal_across(css: &str) {
     }
 }
 
+/// Scrolls the element matching `container` vertically to centre the one matching `css`, unless that is visible.
+pub fn reveal_within(container: &str, css: &str) {
+    let Some((container, element)) = select(container).zip(select(css)) else { return };
+    let visible = container.get_bounding_client_rect();
+    let place = element.get_bounding_client_rect();
+    if place.top() < visible.top() || place.bottom() > visible.bottom() {
+        let offset = place.top() - visible.top() - visible.height() / 2.0;
+        container.set_scroll_top(container.scroll_top() + offset as i32);
+    }
+}
+
 /// Returns the element with this `id` if it has type `T`.
 pub(super) fn element<T: JsCast>(id: &str) -> Option<T> {
     window().document()?.get_element_by_id(id)?.dyn_into().ok()

@@ -143,7 +143,7 @@ fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
     // The node to which the dashboard is connected has a circle around it, so move the labels down to clear
     // the circle.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };
-    Figure { layout: Layout { names_px, ..layout }, discs, ..Figure::default() }
+    Figure { discs, ..Figure::with_edges(Layout { names_px, ..layout }, &cluster.connections) }
 }
 
 impl Cluster {

@@ -2,12 +2,19 @@
 
 use crate::address::NodeAddress;
 use crate::browser::http;
+use crate::browser::time::now_ms;
 use crate::route::encode;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::rc::Rc;
 use yew::platform::spawn_local;
 use yew::prelude::*;
+
+/// Maximum average rate at which one route is polled, in bytes per millisecond.
+const BYTES_PER_MS: f64 = 100.0;
+
+/// Time after which a failed or unanswered request can be repeated, in milliseconds.
+const TIMEOUT_MS: f64 = 15_000.0;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Api {
@@ -46,8 +53,9 @@ pub(super) fn segment(name: &str) -> String {
     encode(name).replace('/', "%2F")
 }
 
-/// Fetches `route`, and fetches it again whenever `revision` changes. Returns `None` until the first response
-/// for this route has arrived, and fetches nothing without an `api`.
+/// Fetches `route`, and fetches it again whenever `revision` changes. A slow or large response delays the next request
+/// for the same route. Returns `None` until the first response for this route has arrived, and
+/// fetches nothing without an `api`.
 #[hook]
 pub(super) fn use_get<T: DeserializeOwned + 'static>(
     api: Option<Api>,
@@ -55,25 +63,58 @@ pub(super) fn use_get<T: DeserializeOwned + 'static>(
     revision: u64,
 ) -> Option<Rc<Result<T, String>>> {
     let response = use_state(|| None::<(String, Rc<Result<T, String>>)>);
-    // The numbers of the latest request and of the latest displayed response, which can arrive out of order.
-    let numbers = use_mut_ref(|| (0_u64, 0_u64));
-    let (set_response, has_api) = (response.setter(), api.is_some());
-    use_effect_with((api, route.clone(), revision), move |(api, route, _)| {
-        let Some(api) = api else { return };
-        numbers.borrow_mut().0 += 1;
-        let (number, requested) = (numbers.borrow().0, route.clone());
+    let latest = use_mut_ref(|| None::<Fetch>);
+    let set_response = response.setter();
+    let has_api = api.is_some();
+    let wanted = route.clone();
+    // Live renders at least once per second, which starts a request that had to wait.
+    use_effect(move || {
+        let Some(api) = api else { return drop(latest.take()) };
+        let is_covered = |fetch: &Fetch| {
+            fetch.api == api
+                && fetch.route == wanted
+                && (fetch.revision == Some(revision) || now_ms() < fetch.next_ms)
+        };
+        if latest.borrow().as_ref().is_some_and(is_covered) {
+            return;
+        }
+        let fetch = Fetch {
+            api: api.clone(),
+            route: wanted.clone(),
+            revision: Some(revision),
+            next_ms: now_ms() + TIMEOUT_MS,
+        };
+        latest.replace(Some(fetch.clone()));
         let done = Callback::from(move |body: Result<String, String>| {
-            if number > numbers.borrow().1 {
-                numbers.borrow_mut().1 = number;
-                let parsed =
-                    body.and_then(|body| serde_json::from_str(&body).map_err(|error| error.to_string()));
-                set_response.set(Some((requested.clone(), Rc::new(parsed))));
+            if latest.borrow().as_ref() != Some(&fetch) {
+                return;
             }
+            latest.replace(Some(match &body {
+                Ok(body) => Fetch { next_ms: now_ms() + body.len() as f64 / BYTES_PER_MS, ..fetch.clone() },
+                Err(_) => Fetch { revision: None, ..fetch.clone() },
+            }));
+            set_response.set(Some((fetch.route.clone(), Rc::new(parse(body)))));
         });
-        api.send("GET", route, None, done);
+        api.send("GET", &wanted, None, done);
     });
     response
         .as_ref()
         .filter(|(requested, _)| has_api && *requested == route)
         .map(|(_, response)| Rc::clone(response))
+}
+
+/// Deserialises a response body, or passes on the error.
+pub(super) fn parse<T: DeserializeOwned>(body: Result<String, String>) -> Result<T, String> {
+    serde_json::from_str(&body?).map_err(|error| error.to_string())
+}
+
+/// The latest request of [`use_get`].
+#[derive(Clone, PartialEq)]
+struct Fetch {
+    api: Api,
+    route: String,
+    /// The revision that was requested, or `None` if the request failed.
+    revision: Option<u64>,
+    /// The earliest time of the next request, in milliseconds.
+    next_ms: f64,
 }

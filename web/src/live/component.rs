@@ -102,6 +102,8 @@ pub struct Live {
     /// microseconds on the new node's clock.
     pub(super) failed_over: Option<(NodeId, u64)>,
     pub(super) is_partition_dismissed: bool,
+    /// The members from which the dashboard has failed over.
+    pub(super) abandoned: ordered::Set<NodeId>,
     /// The address that was connected before the user chose another member. Live returns to it if the new
     /// connection fails.
     pub(super) previous_address: Option<String>,
@@ -149,6 +151,7 @@ impl Component for Live {
             failover: Failover::default(),
             failed_over: None,
             is_partition_dismissed: false,
+            abandoned: ordered::Set::new(),
             previous_address: None,
             reached: ordered::Map::new(),
             focus: None,
@@ -207,6 +210,10 @@ impl Component for Live {
             }
             Msg::Tick => return self.on_tick(ctx),
             Msg::Open(link) => self.open(link, ctx),
+            Msg::Filter(field, text) => {
+                *field(&mut self.link) = text;
+                self.update_url(ctx, false);
+            }
             Msg::Typed(text) => self.typed = (text, None),
             Msg::Connect => self.connect_to_typed(ctx),
             Msg::ConnectTo(address) => self.switch_to(&address, ctx),
@@ -227,6 +234,7 @@ impl Component for Live {
             Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
             Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
             Msg::Dismiss(Dismissal::Failover) => self.failed_over = None,
+            Msg::Dismiss(Dismissal::Unrecorded) => self.session.model.borrow_mut().queries.unrecorded.clear(),
             Msg::Dismiss(Dismissal::Error) => self.error = None,
             Msg::Dismiss(Dismissal::LostWrites(writer)) => {
                 self.session.model.borrow_mut().queries.lost_writes.dismiss(&writer)
@@ -242,12 +250,13 @@ impl Component for Live {
                 copy.into_iter().for_each(|copy| ctx.props().on_lab_copy.emit(Rc::new(copy)));
             }
             Msg::Replay => self.collect_recording(false),
+            Msg::RetryRecording => self.collect_recording(self.exports_recording),
             Msg::Shortcut(shortcut) => self.on_shortcut(shortcut, ctx),
             Msg::Share(intent) => self.on_share(intent, ctx),
             Msg::Copied(copied) => self.on_copied(copied),
             Msg::Modal(modal) => {
                 self.modal = modal;
-                if modal == Some(Modal::Configure) {
+                if self.modal == Some(Modal::Configure) {
                     self.session.request_config();
                 }
             }
@@ -325,7 +334,7 @@ impl Live {
             .clone()
             .filter(|node| self.session.connection().address().is_none() || !is_current(node));
         // After a failover, older entries of the browser's history name the failed node.
-        let node = node.filter(|node| !self.is_inactive(node));
+        let node = node.filter(|node| !self.is_abandoned(node));
         if link.tab != self.link.tab {
             page::to_top();
         }

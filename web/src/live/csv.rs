@@ -40,6 +40,7 @@ mod tests {
     fn unknown_live_values_are_empty() {
         let row = MemberRow {
             id: NodeId::new("n1").unwrap(),
+            is_browser_tab: false,
             is_self: false,
             health: Health::Alive,
             address: Some("ws://n1/a,\"b\"".to_owned()),

@@ -17,19 +17,20 @@ const NOTICE_US: u64 = 15_000_000;
 
 impl Live {
     /// Returns the members that the dashboard can connect to, each with the address that worked before, or
-    /// else its advertised address. While disconnected, members marked as down are appended, because the
-    /// connected node may have been the partitioned one.
+    /// else its advertised address. Members that are marked as down come last. They may be running on the other side
+    /// of a partition.
     pub(super) fn candidates(&self, view: &View) -> Vec<(NodeId, String)> {
-        let down = view.members().filter(|member| member.status == Status::Down && !view.is_current());
+        let down = view.members().filter(|member| member.status == Status::Down);
         let members = view.members().filter(|member| member.status.is_active()).chain(down);
         let address = |advertised: &String| self.reached.get(advertised).unwrap_or(advertised).clone();
         members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
     }
 
-    /// Returns `true` if the connected node reports that the member at `address` is down or has left.
-    pub(super) fn is_inactive(&self, address: &str) -> bool {
+    /// Returns `true` if the dashboard has failed over from the member at `address`, and it is still inactive.
+    pub(super) fn is_abandoned(&self, address: &str) -> bool {
         let (view, address) = (self.session.model.borrow(), parse_address(address).ok());
-        let inactive = view.members().filter(|member| !member.status.is_active());
+        let inactive =
+            view.members().filter(|member| !member.status.is_active() && self.abandoned.contains(&member.id));
         let mut addresses = inactive.filter_map(|member| member.address.as_ref());
         view.is_current()
             && addresses.any(|advertised| {
@@ -67,6 +68,7 @@ impl Live {
                 self.reached.insert(advertised, address);
             }
             if let Some(lost) = self.failover.on_message(&status.node) {
+                self.abandoned.insert(lost.clone());
                 (self.failed_over, self.is_dirty) = (Some((lost, view.updated_us())), true);
             }
             // Hide the notice once the lost node has reported to the new node, or when the notice expires.
@@ -77,6 +79,10 @@ impl Live {
             return;
         }
         let mut candidates = self.candidates(&view);
+        if view.is_current() {
+            candidates
+                .retain(|(id, _)| view.members.get(id).is_some_and(|member| member.view.status.is_active()));
+        }
         let has_credential = |address: NodeAddress| credentials::get(&address.observe_url()).is_some();
         candidates.retain(|(_, address)| {
             parse_address(address)

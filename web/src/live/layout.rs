@@ -3,16 +3,19 @@
 use super::component::{CONTENT_ID, Live};
 use super::dial::token::Claims;
 use super::member::BrowserNodePanel;
+use super::model::labels::Severity;
 use super::model::link::Tab;
 use super::model::members;
 use super::model::state::View;
 use super::model::summary::{Summary, partition_warning};
 use super::msg::{Dismissal, Modal, Msg};
+use super::panel::cells::tone;
 use super::panel::configure::Configure;
 use super::panel::connect::{address_form, node_selector, welcome};
 use super::panel::help::help;
 use super::panel::sign_in::SignIn;
 use super::panel::status;
+use super::panel::undo::undo_dialog;
 use super::screen::Screen;
 use super::session::clock_ms;
 use super::tabs::{
@@ -41,7 +44,7 @@ impl Live {
                     <div class="live-bar">{ tab_bar(&screen) }{ self.session_controls(&screen) }</div>
                 }
                 { status::source_bar(connection, &screen, now_ms, self.controls(&screen)) }
-                if !has_data || !connection.is_live() || self.is_editing_address {
+                if has_data && (!connection.is_live() || self.is_editing_address) {
                     { address_form(self, &screen.on) }
                 }
                 { self.notices(&screen, now_ms) }
@@ -52,10 +55,13 @@ impl Live {
                         // The editor keeps an unsaved value while another tab is shown.
                         <KeysTab screen={Rc::clone(&screen)} />
                     </div>
-                } else if let Some((challenge, address)) = connection.challenge().zip(connection.address()) {
-                    <SignIn address={address.clone()} challenge={challenge.clone()} on_sign_in={screen.on.reform(Msg::SignIn)} />
                 } else {
-                    { welcome(connection) }
+                    <div class="live-cards">
+                        { welcome(self, &screen.on) }
+                        if let Some((challenge, address)) = connection.challenge().zip(connection.address()) {
+                            <SignIn address={address.clone()} challenge={challenge.clone()} on_sign_in={screen.on.reform(Msg::SignIn)} />
+                        }
+                    </div>
                 }
                 { self.share_dialog(&screen) }
                 { self.modal(&screen) }
@@ -65,7 +71,8 @@ impl Live {
     }
 
     fn screen(&self, ctx: &Context<Self>, view: &View, now_ms: u64) -> Screen {
-        let rows = members::rows(view, now_ms);
+        let (closed_tabs, rows): (Vec<_>, Vec<_>) =
+            members::rows(view, now_ms).into_iter().partition(|row| row.is_closed_tab());
         let has_key = view.status.as_ref().is_some_and(|status| status.protection == Protection::Key);
         // A proxy may add the credential, in which case only the badge indicates the role.
         let role = if !has_key {
@@ -82,6 +89,7 @@ impl Live {
             link: self.link.clone(),
             summary: Summary::new(view, &rows),
             rows,
+            closed_tabs,
             now_us: if view.is_current() { view.node_clock_us(now_ms) } else { view.updated_us() },
             can_write: match self.writes_through_browser {
                 true => self.browser_node.is_member(),
@@ -123,7 +131,7 @@ impl Live {
         html! {
             <>
                 if view.status.is_some() {
-                    <Button label="Replay" icon={IconName::Restart} testid="live-replay" title="Replay the recent events of all nodes"
+                    <Button label="Replay" icon={IconName::Replay} testid="live-replay" title="Replay the recent events of all nodes"
                         idle={!view.is_current() || view.queries.recording.is_some()} onclick={screen.send(|| Msg::Replay)} />
                 }
                 <Button label="Share" icon={IconName::Share} testid="live-share" title="Copy a link, or export data"
@@ -141,7 +149,7 @@ impl Live {
         let scope = if prefixes.is_empty() { String::new() } else { format!(" on {}", prefixes.join(", ")) };
         html! {
             <div class="live-session">
-                { node_selector(self.candidates(&view), view.node().filter(|_| view.is_current()), &screen.on) }
+                { node_selector(self.candidates(&view), &view, &screen.on) }
                 <Button label={zone()} kind={ButtonKind::Quiet} testid="live-zone" onclick={screen.send(|| Msg::ToggleUtc)}
                     title={if self.is_utc { "Show local times" } else { "Show times in UTC" }} />
                 if self.session.credential().is_some() {
@@ -185,13 +193,14 @@ impl Live {
         });
         let failure =
             status::failure(self.session.connection(), view.node(), now_ms, screen.send(|| Msg::Retry));
-        html! { <div class="live-notices">{ failure }{ cluster }{ failover }{ partition }{ error }{ for lost }</div> }
+        html! { <div class="live-notices">{ failure }{ cluster }{ failover }{ partition }{ error }{ unrecorded(screen) }{ for lost }</div> }
     }
 
     fn modal(&self, screen: &Rc<Screen>) -> Html {
         let onclose = screen.send(|| Msg::Modal(None));
-        match self.modal {
+        match &self.modal {
             None => Html::default(),
+            Some(Modal::Undo(undo)) => undo_dialog(screen, undo),
             Some(Modal::Help) => help(page::single_keys(), screen.on.reform(Msg::SingleKeys), onclose),
             Some(Modal::Configure) => {
                 html! { <Configure screen={Rc::clone(screen)} members={self.queryable()} {onclose} /> }
@@ -203,19 +212,37 @@ impl Live {
 /// Renders the links to the tabs, each with the number of items in it that need attention.
 fn tab_bar(screen: &Screen) -> Html {
     let tab = |tab: Tab| {
-        let (count, what) = match tab {
-            Tab::Nodes => (screen.summary.nodes - screen.summary.nodes_up, "not up"),
-            Tab::Services => (screen.summary.instances.failing(), "failing instances"),
-            Tab::Events => (screen.view().queries.incidents.open().count(), "open"),
-            _ => (0, ""),
+        let summary = &screen.summary;
+        let (count, what, severity) = match tab {
+            Tab::Nodes => (summary.nodes - summary.nodes_up, "not up", summary.nodes_severity()),
+            Tab::Services => (summary.instances.failing(), "failing instances", summary.services_severity()),
+            Tab::Events => (summary.failure_count(), "open", summary.severity(&|_| true)),
+            _ => (0, "", Severity::Info),
         };
+        let class = classes!("live-count", "num", tone(severity, Tone::Still).class());
         html! {
             <a class="live-tab-link" href={screen.link.to(tab).href()} aria-current={(tab == screen.link.tab).then_some("page")}
                 data-testid={format!("live-tab-{}", tab.as_str())}>
                 { tab.title() }
-                if count > 0 { <b class="live-count num" title={format!("{count} {what}")}>{ count }</b> }
+                if count > 0 { <b {class} title={format!("{count} {what}")}>{ count }</b> }
             </a>
         }
     };
     html! { <nav class="live-tabs" aria-label="Cluster">{ for Tab::ALL.map(tab) }</nav> }
+}
+
+/// Renders the notice for a recording from which members are missing.
+fn unrecorded(screen: &Screen) -> Html {
+    let missing = &screen.view().queries.unrecorded;
+    let onclose: Callback<()> = screen.send(|| Msg::Dismiss(Dismissal::Unrecorded));
+    html! {
+        if !missing.is_empty() {
+            <Notice tone={Tone::Warn} title="The recording is incomplete" testid="live-unrecorded" {onclose}>
+                <p class="live-retry">
+                    { format!("It has no trace from {missing}.") }
+                    <Button label="Retry" testid="live-record-again" onclick={screen.send(|| Msg::RetryRecording)} />
+                </p>
+            </Notice>
+        }
+    }
 }

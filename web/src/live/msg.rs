@@ -1,6 +1,7 @@
 //! The messages of the `Live` component.
 
 use super::member::tab::WorkerEvent;
+use super::model::changes::Undo;
 use super::model::link::Link;
 use super::model::shortcuts::Shortcut;
 use super::session::SessionEvent;
@@ -10,10 +11,11 @@ use rumormill_core::{NodeId, Writer};
 use serde_json::{Map, Value};
 
 /// A modal dialog.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Modal {
     Help,
     Configure,
+    Undo(Undo),
 }
 
 /// A notice that the user can dismiss.
@@ -23,6 +25,7 @@ pub enum Dismissal {
     Partition,
     Failover,
     Error,
+    Unrecorded,
     LostWrites(Writer),
 }
 
@@ -37,6 +40,8 @@ pub enum Msg {
     Tick,
     /// Navigates to a tab or a selection.
     Open(Link),
+    /// Changes a search or a filter, without adding a browser history entry.
+    Filter(fn(&mut Link) -> &mut String, String),
     /// The text in the address field changed.
     Typed(String),
     /// Connects to the address in the address field.
@@ -69,6 +74,8 @@ pub enum Msg {
     OpenInLab,
     /// Collects the members' traces and opens them in Replay.
     Replay,
+    /// Repeats the latest collection of traces.
+    RetryRecording,
     Shortcut(Shortcut),
     /// Performs an action of the share dialog.
     Share(share::Intent),

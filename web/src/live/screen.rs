@@ -16,8 +16,9 @@ use yew::prelude::*;
 pub(super) struct Screen {
     pub model: Model,
     pub link: Link,
-    /// The members, in natural order.
+    /// The members except for closed browser tabs, in natural order.
     pub rows: Vec<MemberRow>,
+    pub closed_tabs: Vec<MemberRow>,
     pub summary: Summary,
     /// The time of the render, in microseconds on the connected node's clock.
     pub now_us: u64,
@@ -52,6 +53,16 @@ impl Screen {
     /// Returns the API if the session has the admin role.
     pub(super) fn admin_api(&self) -> Option<&Api> {
         self.api.as_ref().filter(|_| self.claims.role == Role::Admin)
+    }
+
+    /// Returns the API if the session may read the history, and the connected node has one.
+    pub(super) fn history_api(&self) -> Option<Api> {
+        if self.view().has_facts() { self.admin_api().cloned() } else { None }
+    }
+
+    /// Returns a callback that stores its text in a field of the link.
+    pub(super) fn filter(&self, field: fn(&mut Link) -> &mut String) -> Callback<String> {
+        self.on.reform(move |text| Msg::Filter(field, text))
     }
 
     /// Returns a callback that sends the message that `message` creates.

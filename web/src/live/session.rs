@@ -11,6 +11,7 @@ use crate::address::NodeAddress;
 use crate::browser::http;
 use crate::browser::socket::{Socket, SocketEvent};
 use crate::browser::time::{date_ms, now_ms, random_u32};
+use crate::format::listed;
 use rumormill_api::OBSERVE_SUBPROTOCOL;
 use rumormill_api::exact::{Command, Request, ServerMessage, TimedRequest};
 use rumormill_core::NodeId;
@@ -153,6 +154,7 @@ impl Session {
     pub(super) fn take_recording(&mut self) -> Option<Result<String, String>> {
         let mut view = self.model.borrow_mut();
         let traces = view.queries.recording.take_if(|traces| traces.is_done(clock_ms()))?;
+        view.queries.unrecorded = listed(&traces.missing().iter().map(NodeId::as_str).collect::<Vec<_>>());
         view.status.as_ref().map(|status| traces.recording(&status.cluster, &status.node))
     }
 

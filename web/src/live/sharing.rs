@@ -129,6 +129,16 @@ impl Live {
             (Export::Curve, "Traffic", "save-traffic", no_data),
             (Export::Trace, recording, "save-recording", no_recording),
         ];
+        let mut error = sharing.error.clone();
+        if error.is_none() && !view.queries.unrecorded.is_empty() {
+            error = Some(
+                format!(
+                    "The recording has no trace from {}. Export it again to retry.",
+                    view.queries.unrecorded
+                )
+                .into(),
+            );
+        }
         let link = field(
             LINK_ID,
             "Link",
@@ -141,7 +151,7 @@ impl Live {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
                 { part("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
                 { part("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
-                    the nodes’ recent events as a recording for Replay.", offers(&files, sharing.error.as_ref(), &on)) }
+                    the nodes’ recent events as a recording for Replay.", offers(&files, error.as_ref(), &on)) }
             </Dialog>
         }
     }

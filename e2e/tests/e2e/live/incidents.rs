@@ -1,8 +1,8 @@
 //! An operator opens the dashboard during an incident in a cluster with many services and keys.
 
 use super::page::{
-    LIMIT, QUICK, count, fill, kill, open_tab, put, select_key, texts, wait_for_count, wait_for_element,
-    wait_for_member_count, wait_for_row, wait_for_script, wait_for_text, wait_for_value,
+    LIMIT, QUICK, count, fill, kill, open_tab, put, select_key, wait_for_count, wait_for_element,
+    wait_for_member_count, wait_for_row, wait_for_script, wait_for_text, wait_for_value, wait_until_in_view,
 };
 use crate::lab::page::{by_testid, click};
 use crate::page_checks::{check, check_wording, with_axe};
@@ -72,37 +72,35 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     with_axe(&browser).await;
 
     // The first screen shows each failure with its start time, its cause and the affected services.
-    browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 down")).await;
+    browser.text(&by_testid("status-chip"), |text| text.starts_with("n3 is down")).await;
     wait_for_text(&browser, "live-figure-nodes", &["4 of 5"]).await;
     wait_for_text(&browser, "live-figure-instances", &["44 of 60"]).await;
     wait_for_text(&browser, "source-facts", &["1,000 keys"]).await;
-    let incident = by_testid("live-open-incident");
+    let incident = format!("{} {}", by_testid("live-open-incidents"), by_testid("live-incident"));
     wait_for_row(
         &browser,
         &incident,
-        &["Node down", "n3", "Since ", "Connection failed: ", "Affects billing"],
+        &["n3 is down, which affects billing", "Since ", "Connection failed: "],
     )
     .await;
     wait_for_row(
         &browser,
         &incident,
-        &["Instance down", "search on n5", "Since ", "index is corrupt", MARKUP],
+        &["search is down", "search on n5", "Since ", "index is corrupt", MARKUP],
     )
     .await;
     assert_eq!(count(&browser, &incident).await, 2, "the instances of n3 are not separate incidents");
     check_page(&browser, "overview").await;
 
     // One click lists the key changes that preceded the node's failure.
-    let position = texts(&browser, &incident).await.iter().position(|text| text.contains("Node down"));
-    let position = position.expect("the incident is listed") + 1;
-    browser.click(&format!("{incident}:nth-child({position}) [data-testid=live-changes-before]")).await;
+    click(&browser, "live-changes-before").await;
     wait_for_text(&browser, "live-change", &["before-incident"]).await;
     let changes = wait_for_text(&browser, "live-changes", &["Key changes before", MARKUP]).await;
     assert!(!changes.contains("after-incident"), "{changes}");
 
     open_tab(&browser, "events").await;
     wait_for_text(&browser, "live-change", &["after-incident"]).await;
-    wait_for_row(&browser, &by_testid("live-incident"), &["n3", "Node down", "billing", "ongoing"]).await;
+    wait_for_row(&browser, &by_testid("live-incident"), &["n3 is down", "billing", "critical"]).await;
     wait_for_row(&browser, &by_testid("live-event"), &["Key written", "before-incident"]).await;
     check_page(&browser, "events").await;
 
@@ -110,7 +108,7 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     wait_for_row(&browser, &by_testid("live-member"), &["n5", "0 of 1 passing", MARKUP]).await;
     check_page(&browser, "nodes").await;
     click(&browser, "live-member-n3").await;
-    wait_for_text(&browser, "live-node-details", &["Node down", "Since ", "Connection failed: "]).await;
+    wait_for_text(&browser, "live-incidents", &["n3 is down", "Since ", "Connection failed: "]).await;
     wait_for_count(&browser, &by_testid("live-instance"), 15).await;
     wait_for_element(&browser, &by_testid("live-forget")).await;
     check_page(&browser, "node").await;
@@ -133,13 +131,25 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     click(&browser, "live-prefix-team-1/").await;
     click(&browser, "live-keys-more").await;
     wait_for_count(&browser, "[data-testid=live-entry][data-key^='team-1/']", 249).await;
-    fill(&browser, &by_testid("live-search"), "G-257").await;
+    fill(&browser, &by_testid("live-search"), "G-257 team").await;
     let key = format!("team-1/{}-257", "long".repeat(20));
     wait_for_value(&browser, &key, "line one↵line 257").await;
     select_key(&browser, &key).await;
     wait_for_script(&browser, super::CONTENT, json!("line one\nline 257")).await;
     wait_for_element(&browser, &by_testid("live-diff")).await;
     check_page(&browser, "key").await;
+
+    // A link reveals its key, even beyond the first lines of the tree.
+    let link = format!("#/live?key=team-3/{}-995", "long".repeat(20));
+    browser.script("location.hash = arguments[0]", vec![json!(link)]).await;
+    wait_until_in_view(&browser, "[data-key$='-995'] [aria-current]").await;
+    browser.client().back().await.expect("failed to navigate back");
+    wait_for_script(
+        &browser,
+        "return document.querySelector('[data-testid=live-search]').value",
+        json!("G-257 team"),
+    )
+    .await;
 
     fill(&browser, &by_testid("live-search"), "injected").await;
     select_key(&browser, MARKUP).await;
@@ -151,11 +161,15 @@ async fn operator_finds_cause_and_impact_within_two_clicks() {
     let arguments = ["--insecure", "--name", "n3", "--join", &cluster.url(0)];
     let _restarted = Server::node(&free_address(), &arguments).await;
     open_tab(&browser, "events").await;
+    wait_for_row(&browser, &by_testid("live-incident"), &["which affected billing", "resolved"]).await;
+    let expand = "document.querySelectorAll('[data-testid=live-incident-details]').forEach((button) => button.click())";
+    browser.script(expand, vec![]).await;
     wait_for_row(
         &browser,
-        &by_testid("live-incident"),
-        &["n3", "Node down", "billing (no longer registered)", "node restarted"],
+        &by_testid("live-symptom"),
+        &["n3", "billing (no longer registered)", "node restarted"],
     )
     .await;
+    check_page(&browser, "symptoms").await;
     browser.assert_quiet_console().await;
 }

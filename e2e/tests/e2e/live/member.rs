@@ -2,7 +2,7 @@
 
 use super::page::{
     LIMIT, choose, cluster_page, open_second_tab, open_tab, set_in_page, submit_write, wait_for_all_nodes,
-    wait_for_element, wait_for_outcome, wait_for_text, wait_for_value, write_in_page,
+    wait_for_count, wait_for_element, wait_for_outcome, wait_for_text, wait_for_value, write_in_page,
 };
 use rumormill_e2e::{Browser, Cluster, Viewport, settings, until};
 use serde_json::{Value, json};
@@ -84,6 +84,10 @@ async fn tab_joins_writes_and_leaves() {
         wait_for_status(&cluster, node, &name, "left").await;
     }
     wait_for_element(&browser, "[data-testid=live-browser][data-state=none]").await;
+    // The table lists a closed tab only if the filter asks for it.
+    wait_for_count(&browser, "[data-testid=live-member]", 3).await;
+    crate::lab::page::set(&browser, "live-status-filter", "left").await;
+    wait_for_text(&browser, "live-member", &[&name]).await;
     browser.assert_quiet_console().await;
 }
 

@@ -19,6 +19,9 @@ pub(super) const LIMIT: Duration = Duration::from_secs(30);
 /// Arguments for node processes that gossip and detect failures faster than by default.
 pub(super) const QUICK: [&str; 5] = ["--processes", "--interval-ms", "250", "--probe-ms", "400"];
 
+/// Arguments for nodes that must not suspect each other on a slow machine.
+pub(super) const PATIENT: [&str; 2] = ["--probe-ms", "30000"];
+
 /// Starts node processes that allow requests from `origin`.
 pub(super) async fn quick_cluster(nodes: u16, origin: &str) -> Cluster {
     let arguments = [&QUICK[..], &["--origins", origin]].concat();
@@ -123,6 +126,24 @@ pub(super) async fn count(browser: &Browser, css: &str) -> u64 {
     found.as_u64().expect("a length is a number")
 }
 
+/// Waits until the first element that matches `css` is entirely inside the viewport.
+pub(super) async fn wait_until_in_view(browser: &Browser, css: &str) {
+    let script = "const box = document.querySelector(arguments[0])?.getBoundingClientRect();
+        return box?.height > 0 && box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth";
+    until(&format!("{css} to be in view"), LIMIT, async || {
+        (browser.script(script, vec![json!(css)]).await == true).then_some(())
+    })
+    .await;
+}
+
+/// Registers an instance through a node's HTTP API, or changes its health.
+pub(super) async fn register(cluster: &Cluster, node: u16, name: &str, health: &str) {
+    let instance =
+        json!({ "name": name, "port": 80, "health": health, "reason": format!("check is {health}") });
+    let (status, body) = cluster.send(node, reqwest::Method::POST, "services", &instance).await;
+    assert_eq!(status, 200, "{body}");
+}
+
 /// Waits until `wanted` members have the given health. The Nodes tab must be open.
 pub(super) async fn wait_for_members(browser: &Browser, health: &str, wanted: u64) {
     wait_for_count(browser, &format!("[data-testid=live-member][data-health={health}]"), wanted).await;
@@ -154,7 +175,7 @@ pub(super) async fn view(browser: &Browser, name: &str) {
 /// Clicks a button that opens a confirmation dialog, and confirms.
 pub(super) async fn confirm(browser: &Browser, testid: &str) {
     click(browser, testid).await;
-    click(browser, "live-confirm-yes").await;
+    browser.click("[data-testid=live-confirm-yes]:enabled").await;
     wait_for_count(browser, &by_testid("live-confirm"), 0).await;
 }
 

@@ -38,7 +38,7 @@ async fn every_view_shows_key_replication_and_is_accessible() {
     wait_for_replicas(&browser, "same version", 3).await;
     drop(frozen);
     kill(&cluster, 3).await;
-    wait_for_text(&browser, "status-chip", &["n4 down"]).await;
+    wait_for_text(&browser, "status-chip", &["n4 is down"]).await;
     click(&browser, "live-key-graph").await;
     for name in ["ring", "tree", "way", "zones", "grid"] {
         view(&browser, name).await;

@@ -2,7 +2,7 @@
 //! a list of the members for screen readers. It is repainted on an animation frame only if something has
 //! changed or is moving.
 
-use super::input::{self, PULSE_MS};
+use super::input::{self, MESH_MAX, PULSE_MS};
 use super::symbols::{self, Fill};
 use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
@@ -10,7 +10,6 @@ use crate::draw::nodes::WriteState;
 use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
 use crate::live::model::flash::{Flash, TRAVEL_MS};
 use crate::live::model::members::MemberRow;
-use crate::live::model::state::View;
 use crate::live::model::zones;
 use crate::live::msg;
 use crate::live::screen::Screen;
@@ -121,7 +120,7 @@ impl Component for Graph {
             _ => screen.link.key.is_some().then_some(["same version", "different or missing"]),
         };
         let lines = match view {
-            ViewKind::Ring => Some("connection"),
+            ViewKind::Ring | ViewKind::Zones if screen.rows.len() <= MESH_MAX => Some("connection"),
             ViewKind::Tree => Some("forwards to"),
             ViewKind::Propagation => Some("path of the write"),
             _ => None,
@@ -140,7 +139,7 @@ impl Component for Graph {
                     }) }
                 </canvas>
                 <p class="live-graph-selection" aria-hidden="true">{ selected.map(|at| describe(&screen.rows[at as usize])) }</p>
-                { symbols::legend(&screen.rows, data, lines) }
+                { symbols::legend(&screen.rows, &self.fills, data, lines) }
             </div>
         }
     }
@@ -167,7 +166,10 @@ impl Graph {
             cluster.zones = zones::groups(&view, &screen.rows);
         }
         self.connections.clone_from(&cluster.connections);
-        self.fills = screen.rows.iter().map(|row| fill(row, &view, *kind)).collect();
+        if screen.rows.len() > MESH_MAX {
+            cluster.connections.clear();
+        }
+        self.fills = screen.rows.iter().map(|row| fill(row, screen, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
         self.is_changed = true;
     }
@@ -206,9 +208,10 @@ impl Graph {
     }
 }
 
-fn fill(row: &MemberRow, view: &View, kind: ViewKind) -> Fill {
+fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {
+    let view = screen.view();
     if kind != ViewKind::Propagation {
-        return row.replica.map_or_else(|| Fill::by_health(row), Fill::from);
+        return row.replica.map_or_else(|| Fill::by_health(row, &screen.summary), Fill::from);
     }
     Fill::Data(match view.queries.propagation.as_ref().and_then(|it| it.responses.get(&row.id)) {
         Some(Ok(arrival)) => arrival.is_some().into(),

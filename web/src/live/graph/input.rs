@@ -14,6 +14,10 @@ use rumormill_core::{NodeId, sort::sort};
 /// Duration of the ring that marks the arrival of a write, in milliseconds.
 pub(super) const PULSE_MS: f64 = 700.0;
 
+/// Maximum number of nodes for which all connections are drawn. A larger graph shows only the connections that carry a
+/// write or belong to the selected node.
+pub(in crate::live) const MESH_MAX: usize = 12;
+
 /// Returns the broadcast tree of the connected node's strategy, if it can be computed from the member list.
 pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
     BroadcastTree::of(&view.status.as_deref()?.tuning, zones::are_several(view))
@@ -97,6 +101,16 @@ pub(super) fn messages(
             let part = ((now_ms - start_ms) / span_ms) as f32;
             (0.0..=1.0).contains(&part).then_some(if is_still { 0.5 } else { part })
         };
+        if flash.is_payload
+            && let Some(part) = progress(flash.departs_ms, TRAVEL_MS + PULSE_MS)
+        {
+            pulses.push(layer(
+                Color::Band,
+                0.6 * (1.0 - part),
+                Ink::Stroke(1.25),
+                Shapes::Lines(vec![(from, to)]),
+            ));
+        }
         if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {
             in_flight.push(nodes::Message { from, to, part, is_payload: flash.is_payload, is_lost: false });
         } else if let Some(part) =

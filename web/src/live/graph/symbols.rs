@@ -6,8 +6,10 @@ use crate::draw::layout::Point;
 use crate::draw::nodes::{self, Message, Node, State, WriteState};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::symbols::sign;
+use crate::live::model::labels::Severity;
 use crate::live::model::members::{Health, MemberRow};
 use crate::live::model::replicas::Replica;
+use crate::live::model::summary::Summary;
 use yew::prelude::*;
 
 /// The centre of a symbol in a legend or a table.
@@ -19,13 +21,21 @@ pub(in crate::live) enum Fill {
     Healthy,
     /// The member has a failing instance, a storage problem, or is out of sync.
     Attention,
+    /// The member has an instance of a service that is down.
+    Critical,
     /// Whether the member has the selected version or write.
     Data(WriteState),
 }
 
 impl Fill {
-    pub(in crate::live) fn by_health(row: &MemberRow) -> Self {
-        if row.needs_attention() { Self::Attention } else { Self::Healthy }
+    pub(in crate::live) fn by_health(row: &MemberRow, summary: &Summary) -> Self {
+        if !row.needs_attention() {
+            Self::Healthy
+        } else if summary.node_severity(&row.id) == Severity::Critical {
+            Self::Critical
+        } else {
+            Self::Attention
+        }
     }
 }
 
@@ -51,10 +61,13 @@ pub(super) fn members(members: &[(Point, Health, Fill)], radius: f32) -> Vec<Lay
         (Point::new(at.x, at.y + from * radius), Point::new(at.x, at.y + to * radius))
     };
     let marks = with(Fill::Attention).flat_map(|at| [stroke(at, -0.55, 0.1), stroke(at, 0.4, 0.55)]);
+    let bar = |at: Point| (Point::new(at.x - radius / 2.0, at.y), Point::new(at.x + radius / 2.0, at.y));
+    let marks = marks.chain(with(Fill::Critical).map(bar));
     let mut layers = in_blue(nodes::nodes(&members.iter().map(node).collect::<Vec<_>>(), radius));
     layers.extend([
         layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Healthy).collect())),
         layer(Color::Suspect, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Attention).collect())),
+        layer(Color::Down, 1.0, Ink::Fill, Shapes::Circles(radius, with(Fill::Critical).collect())),
         layer(Color::Ground, 1.0, Ink::Stroke((radius * 0.22).max(1.5)), Shapes::Lines(marks.collect())),
     ]);
     layers
@@ -84,12 +97,27 @@ pub(in crate::live) fn health_label(health: Health) -> Html {
 /// coloured by a key or a write, and `lines` says what the lines mean.
 pub(super) fn legend(
     shown: &[MemberRow],
+    fills: &[Fill],
     data: Option<[&'static str; 2]>,
     lines: Option<&'static str>,
 ) -> Html {
     let alive = |fill, label| (member_symbol(Health::Alive, fill), label);
-    let mut entries = match data {
-        None => vec![alive(Fill::Healthy, "healthy"), alive(Fill::Attention, "needs attention")],
+    let mut entries: Vec<_> = match data {
+        None => {
+            let labels = [
+                (Fill::Healthy, "healthy"),
+                (Fill::Attention, "needs attention"),
+                (Fill::Critical, "service down"),
+            ];
+            let is_used = |wanted: &Fill| {
+                shown.iter().zip(fills).any(|(row, fill)| row.health == Health::Alive && fill == wanted)
+            };
+            labels
+                .into_iter()
+                .filter(|(fill, _)| is_used(fill))
+                .map(|(fill, label)| alive(fill, label))
+                .collect()
+        }
         Some([has, lacks]) => {
             [(WriteState::Has, has), (WriteState::Lacks, lacks), (WriteState::Unknown, "unknown")]
                 .map(|(state, label)| alive(Fill::Data(state), label))

@@ -4,7 +4,8 @@
 use crate::live::model::labels;
 use crate::live::model::requests::WriteRequest;
 use crate::live::model::state::View;
-use crate::live::model::values::{JsonType, indented, json_type, parts, shown, typed, value_from};
+use crate::live::model::text_format::Format;
+use crate::live::model::values::{JsonType, json_type, parts, shown, value_from};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use serde_json::Value;
@@ -31,6 +32,9 @@ pub struct Draft {
     pub operation: Operation,
     pub key: String,
     pub content: String,
+    pub format: Format,
+    /// The value from which the draft was loaded.
+    pub original: Option<Json>,
     /// The values that the user is aware of: each key's value when it was first entered since the last write,
     /// followed by the values sent from this form. Any other value is a conflicting write by another client.
     known: Vec<(String, Option<Reading>)>,
@@ -57,9 +61,11 @@ impl Draft {
         }
         let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
         let value = values.first().unwrap_or(&entry.value);
-        let (content, known) =
-            (indented(value).unwrap_or_else(|| typed(value)), vec![(key.clone(), Some(reading(entry)))]);
+        let (format, content) = Format::of(value);
+        let known = vec![(key.clone(), Some(reading(entry)))];
         Self {
+            format,
+            original: Some(value.clone()),
             operation: Operation::Set,
             key,
             content,
@@ -67,6 +73,34 @@ impl Draft {
             first_left_ms: left_ms(entry, now_us),
             ..Self::default()
         }
+    }
+
+    /// Returns the value that the draft will write.
+    pub fn value(&self) -> Json {
+        self.format.parse(&self.content)
+    }
+
+    /// Returns `true` unless the stored value has a type that only JSON can express.
+    pub fn can_be_text(&self) -> bool {
+        self.original.as_ref().is_none_or(|value| json_type(value) == JsonType::String)
+    }
+
+    /// Shows a string without its quotes and escapes. Any other input becomes the text of a string.
+    pub fn switch_to_text(&mut self) {
+        let value = self.value();
+        if json_type(&value) == JsonType::String {
+            (self.format, self.content) = Format::of(&value);
+        } else {
+            self.format = Format::Text;
+        }
+    }
+
+    /// Shows the value as JSON. A stored string stays a string, whereas the input for a new key is read as JSON.
+    pub fn switch_to_json(&mut self) {
+        if self.original.is_some() {
+            self.content = self.value().0.get().to_owned();
+        }
+        self.format = Format::Json;
     }
 
     /// Sets the key from the key field. The first time a key is entered, records its current value for
@@ -109,8 +143,18 @@ impl Draft {
         Some(format!("This key is a {}. Delete it before you write another type.", labels::kind(kind)))
     }
 
-    /// Returns the syntax error if a typo would replace a JSON array or object with a plain string.
+    /// Returns the syntax error if a typo would turn JSON into a plain string.
     fn syntax_error(&self, view: &View) -> Option<String> {
+        match self.format {
+            Format::Text | Format::CrlfText => return None,
+            Format::Json => {
+                return Some(format!(
+                    "Invalid JSON: {}.",
+                    serde_json::from_str::<Json>(&self.content).err()?
+                ));
+            }
+            Format::Detect => {}
+        }
         let entry = view.register(&self.effective_key(view)).filter(|entry| entry.kind == Kind::Register)?;
         let was_json = self.operation == Operation::Set
             && matches!(json_type(&entry.value), JsonType::Array | JsonType::Object);
@@ -152,6 +196,7 @@ impl Draft {
         let (is_multi_value, syntax_error) = (self.is_multi_value(view), self.syntax_error(view));
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         self.first_left_ms.take_if(|_| !expires);
+        let value = self.value();
         let Self { operation, content, known, .. } = self;
         match operation {
             Operation::Set => {
@@ -182,7 +227,7 @@ impl Draft {
                         "The key has changed since you began editing. Save again to overwrite it. {change}"
                     ));
                 }
-                let value = value_from(content);
+
                 if let Some(text) = syntax_error {
                     return Err(text);
                 }
@@ -194,7 +239,7 @@ impl Draft {
                 Ok(Command::Set { key, value })
             }
             Operation::Insert if content.trim().is_empty() => Err("Enter an element.".to_owned()),
-            Operation::Insert => Ok(Command::Add { key, element: value_from(content) }),
+            Operation::Insert => Ok(Command::Add { key, element: value }),
             Operation::Increment => match content.trim().parse() {
                 Ok(by) => Ok(Command::Increment { key, by }),
                 Err(_) => Err("The amount must be a whole number, such as 1 or -3.".to_owned()),
@@ -216,9 +261,16 @@ pub fn is_like_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 
+/// Returns `true` if the stored string contains a JSON document, and the edited text does not.
+fn breaks_document(draft: &Draft) -> bool {
+    let Some((_, stored)) = draft.original.as_ref().map(Format::of) else { return false };
+    is_like_json(&stored) && Format::Detect.is_json(&stored) && !Format::Detect.is_json(&draft.content)
+}
+
 /// Describes the write that the draft will make, or why it will fail.
 pub fn hint(draft: &Draft, view: &View) -> String {
-    let (is_blank, value) = (draft.content.trim().is_empty(), value_from(&draft.content));
+    let is_blank = draft.content.trim().is_empty();
+    let value = draft.value();
     let what = match json_type(&value) {
         JsonType::Number if value.0.get() != draft.content.trim() => {
             format!("the number {} (a string needs quotes)", value.0)
@@ -226,6 +278,7 @@ pub fn hint(draft: &Draft, view: &View) -> String {
         JsonType::Null => "JSON null".into(),
         JsonType::Boolean => "a Boolean".into(),
         JsonType::Number => "a number".into(),
+        JsonType::String if breaks_document(draft) => "a string. Its text is no longer valid JSON".into(),
         JsonType::String => "a string".into(),
         JsonType::Array => "a JSON array".into(),
         JsonType::Object => "a JSON object".into(),
@@ -246,165 +299,5 @@ pub fn hint(draft: &Draft, view: &View) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::live::fixtures::{entry, status};
-    use rumormill_api::exact::{Reply, ServerMessage};
-    use serde_json::json;
-
-    fn draft(operation: Operation, key: &str, content: &str) -> Draft {
-        let mut draft = Draft { operation, content: content.to_owned(), ..Draft::default() };
-        draft.set_key(key.to_owned(), &View::default());
-        draft
-    }
-
-    fn holding(entry: EntryView) -> View {
-        let mut view = View::default();
-        let (status, entries) = (Box::new(status("a", 1)), vec![entry]);
-        view.apply(ServerMessage::Update { at_us: 0, status, members: vec![], entries, gone: vec![] }, 0);
-        view
-    }
-
-    #[test]
-    fn edited_value_keeps_its_remaining_ttl() {
-        let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
-        let (draft, view) = (Draft::editing(&lease, 0), holding(lease));
-        assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
-        assert_eq!(
-            draft.ttl_ms(&View::default(), 99_000),
-            Ok(Some(90_000)),
-            "a value that expired during editing keeps a TTL"
-        );
-        assert_eq!(Draft::editing(&entry("k", 1), 0).ttl_ms(&view, 0), Ok(None));
-        let typed = |text: &str| Draft { ttl_s: Some(text.to_owned()), ..draft.clone() }.ttl_ms(&view, 0);
-        assert_eq!(typed(" "), Ok(None));
-        assert!(["0", "-1", "soon", "18446744073709551615"].into_iter().all(|text| typed(text).is_err()));
-    }
-
-    #[test]
-    fn ttl_added_or_removed_by_another_client_is_a_conflict() {
-        let views = [None, Some(90_000_000)].map(|expires_us| EntryView { expires_us, ..entry("k", 1) });
-        for (before, now) in [(0, 1), (1, 0)] {
-            let (mut draft, view) = (Draft::editing(&views[before], 0), holding(views[now].clone()));
-            assert!(draft.command(&view).is_err_and(|why| why.contains("TTL")));
-            assert!(draft.command(&view).is_ok(), "the second attempt overwrites the value");
-            assert!(draft.command(&view).is_ok(), "the form's own write is not a conflict");
-            assert_eq!(draft.ttl_ms(&View::default(), 0), Ok(None), "the TTL does not return after a delete");
-        }
-    }
-
-    #[test]
-    fn editing_a_multi_value_register_resolves_its_conflict() {
-        let conflict = EntryView { kind: Kind::MultiValue, value: json!(["a", "b"]).into(), ..entry("k", 0) };
-        let command = Draft::editing(&conflict, 0).command(&holding(conflict));
-        assert_eq!(command, Ok(Command::Put { key: "k".to_owned(), value: json!("a").into() }));
-    }
-
-    #[test]
-    fn long_json_is_indented_for_editing_and_written_unchanged() {
-        let value: Json = json!({ "hosts": ["a".repeat(40), "b\nc"], "port": 8080 }).into();
-        let entry = EntryView { value: value.clone(), ..entry("k", 0) };
-        let mut draft = Draft::editing(&entry, 0);
-        assert!(draft.content.contains("\n  \"port\": 8080\n"), "{}", draft.content);
-        assert_eq!(draft.command(&holding(entry)), Ok(Command::Set { key: "k".to_owned(), value }));
-    }
-
-    #[test]
-    fn typo_does_not_replace_json_with_a_string() {
-        let view = holding(EntryView { value: json!({"id": 1}).into(), ..entry("k", 0) });
-        let set = |key: &str, content| {
-            let mut draft = draft(Operation::Set, "", content);
-            draft.set_key(key.to_owned(), &view);
-            draft.command(&view)
-        };
-        assert!(set("k", r#"{"id":1,}"#).is_err_and(|why| why.contains("column 9")));
-        assert!(set("k", "plain").is_ok());
-        assert!(set("other", "[draft] title").is_ok());
-    }
-
-    #[test]
-    fn hint_describes_the_value_that_will_be_written() {
-        let set = |key: &str, value: &str| hint(&draft(Operation::Set, key, value), &View::default());
-        assert!(set("", " ").starts_with("A value is a string or JSON"));
-        assert_eq!(set("k", ""), "Will be saved as an empty string.");
-        assert!(set("k", "1.10").starts_with("Will be saved as the number 1.1 "));
-        let counter = holding(EntryView { kind: Kind::Counter, ..entry("k", 1) });
-        assert_eq!(
-            [Operation::Set, Operation::Increment]
-                .map(|operation| draft(operation, "k", "7").kind_mismatch(&counter).is_some()),
-            [true, false]
-        );
-        assert!(set("", "7").starts_with("Will be saved as a number."));
-        let insert =
-            |key: &str, element: &str| hint(&draft(Operation::Insert, key, element), &View::default());
-        assert!(insert("", "").starts_with("A value is a string or JSON"));
-        assert_eq!(insert("k", ""), "Enter an element.");
-        assert_eq!(insert("k", "x"), "Added as a string.");
-    }
-
-    #[test]
-    fn draft_builds_a_command_or_rejects_invalid_input() {
-        let view = View::default();
-        let set = |key: &str, value: &str| draft(Operation::Set, key, value).command(&view);
-        let add = |key: &str, by: &str| draft(Operation::Increment, key, by).command(&view);
-        assert_eq!(set(" k ", "[1]"), Ok(Command::Set { key: "k".to_owned(), value: json!([1]).into() }));
-        assert_eq!(add("c", " -3 "), Ok(Command::Increment { key: "c".to_owned(), by: -3 }));
-        assert!(set("  ", "v").is_err());
-        assert!(add("c", "1.5").is_err());
-        assert!(add("c", "").is_err());
-        assert!(add("", "1").is_err());
-    }
-
-    #[test]
-    fn conflict_is_still_detected_after_a_pending_or_rejected_write() {
-        let mine = Draft { content: "2".to_owned(), ..Draft::editing(&entry("k", 1), 0) };
-        for reply in [None, Some(Reply::Refused("too large".to_owned())), Some(Reply::Done(entry("k", 2)))] {
-            let is_warned = |now| {
-                let (mut draft, mut view) = (mine.clone(), holding(entry("k", now)));
-                let id = view
-                    .requests
-                    .add(draft.command(&holding(entry("k", 1))).expect("the key should be unchanged"), 0)
-                    .id;
-                reply.iter().for_each(|reply| view.requests.on_reply(id, reply.clone(), 0));
-                draft.command(&view).is_err()
-            };
-            assert_eq!(
-                [1, 2, 3].map(is_warned),
-                [matches!(reply, Some(Reply::Done(_))), false, true],
-                "{reply:?}"
-            );
-        }
-    }
-
-    #[test]
-    fn retyping_the_key_does_not_hide_a_conflict() {
-        let view = holding(entry("k", 2));
-        for typed in [&["k"][..], &["k "], &["kx", "k"], &["", "k"]] {
-            let mut draft = Draft::editing(&entry("k", 1), 0);
-            typed.iter().for_each(|key| draft.set_key((*key).to_owned(), &view));
-            assert!(draft.command(&view).is_err(), "{typed:?}");
-        }
-    }
-
-    #[test]
-    fn concurrent_change_is_reported_before_it_is_overwritten() {
-        let reads = |text: &str| holding(EntryView { value: json!(text).into(), ..entry("color ", 0) });
-        let view = reads("green");
-        let mut draft = draft(Operation::Set, "", "red");
-        draft.set_key("color ".to_owned(), &reads("blue"));
-        let warning = draft.command(&view).expect_err("the changed value should be reported");
-        assert!(warning.contains("value:\ngreen"), "{warning}");
-        let sent = Command::Set { key: "color ".to_owned(), value: json!("red").into() };
-        assert_eq!(draft.command(&view), Ok(sent.clone()), "the second attempt overwrites the value");
-        assert_eq!(draft.command(&reads("red")), Ok(sent), "the form's own write is not a conflict");
-        assert!(
-            draft
-                .command(&View::default())
-                .expect_err("the delete should be reported")
-                .contains("was deleted")
-        );
-        assert!(
-            draft.command(&view).expect_err("the recreated key should be reported").contains("value:\ngreen")
-        );
-    }
-}
+#[path = "draft_tests.rs"]
+mod tests;

@@ -3,10 +3,10 @@
 //! Each category has its own capacity, so that a flood of writes cannot evict a node failure. Messages and
 //! rounds are not listed; Replay shows them.
 
-use crate::format::untimed;
 use crate::live::model::labels::Severity;
+use rumormill_api::causes::untimed;
 use rumormill_core::sort::sort_by;
-use rumormill_core::store::{ChangeCause, Fact, FactRecord};
+use rumormill_core::store::{ChangeCause, Fact, FactRecord, RESERVED_PREFIX};
 use rumormill_core::{Event, Health, Kind, NodeId, Status, TraceEvent, TraceRecord, Writer};
 use std::{collections::VecDeque, rc::Rc};
 
@@ -37,6 +37,7 @@ impl Category {
 pub struct Row {
     /// The time on the connected node's clock, in microseconds since the Unix epoch.
     pub at_us: u64,
+    /// `Info` for a change of health, because its incident has the severity.
     pub severity: Severity,
     pub category: Category,
     /// The affected node. For a key, the writer.
@@ -102,28 +103,25 @@ impl Row {
         Some(match event {
             Event::Member { status, was, .. } if *was == Some(*status) => return None,
             Event::Member { id, status, was, .. } => {
-                let (severity, event) = match (status, was) {
-                    (Status::Down, _) => (Critical, "Node down"),
-                    (Status::Suspect, _) => (Warning, "Node suspected"),
-                    (Status::Leaving, _) => (Info, "Node leaving"),
-                    (Status::Left, _) => (Info, "Node left"),
-                    (Status::Joining, _) => (Info, "Node joining"),
-                    (Status::Alive, Some(Status::Down | Status::Suspect)) => (Info, "Node recovered"),
-                    (Status::Alive, _) => (Info, "Node joined"),
+                let event = match (status, was) {
+                    (Status::Down, _) => "Node down",
+                    (Status::Suspect, _) => "Node suspected",
+                    (Status::Leaving, _) => "Node leaving",
+                    (Status::Left, _) => "Node left",
+                    (Status::Joining, _) => "Node joining",
+                    (Status::Alive, Some(Status::Down | Status::Suspect)) => "Node recovered",
+                    (Status::Alive, _) => "Node joined",
                 };
-                row(Nodes, severity, event, Some(id), "")
+                row(Nodes, Info, event, Some(id), "")
             }
             Event::Service { node, name, health, reason } => {
-                let (severity, event) = match health {
-                    Some(Health::Down) => (Critical, "Instance down"),
-                    Some(Health::Degraded) => (Warning, "Instance degraded"),
-                    Some(Health::Up) => (Info, "Instance passing"),
-                    None => (Info, "Instance deregistered"),
+                let event = match health {
+                    Some(Health::Down) => "Instance down",
+                    Some(Health::Degraded) => "Instance degraded",
+                    Some(Health::Up) => "Instance passing",
+                    None => "Instance deregistered",
                 };
-                Self {
-                    subject: name.to_string(),
-                    ..row(Services, severity, event, Some(node), untimed(reason))
-                }
+                Self { subject: name.to_string(), ..row(Services, Info, event, Some(node), untimed(reason)) }
             }
             Event::Changed { key, from, .. } if !has_facts => Self {
                 subject: key.to_string(),
@@ -133,9 +131,13 @@ impl Row {
                 row(Connections, Info, "Connection opened", Some(peer), "")
             }
             Event::LinkUp { peer, .. } => row(Connections, Info, "Connection accepted", Some(peer), ""),
-            Event::LinkDown { peer, code: None, reason } => {
-                row(Connections, Warning, "Connection failed", peer.as_ref(), reason)
-            }
+            Event::LinkDown { peer, code: None, reason } => row(
+                Connections,
+                Warning,
+                "Connection failed",
+                peer.as_ref(),
+                reason.trim_start_matches("the connection failed: "),
+            ),
             Event::LinkDown { peer, reason, .. } => {
                 row(Connections, Info, "Connection closed", peer.as_ref(), reason)
             }
@@ -215,6 +217,9 @@ impl EventLog {
 
     /// Inserts a row in time order, unless it is a duplicate. Events from before the connection arrive late.
     fn insert(&mut self, row: Row) {
+        if row.category == Category::Keys && row.subject.starts_with(RESERVED_PREFIX) {
+            return;
+        }
         let rows = &mut self.rows[row.category as usize];
         let at = rows.partition_point(|other| other.at_us <= row.at_us);
         if rows.range(..at).rev().take_while(|other| other.at_us == row.at_us).all(|other| **other != row) {

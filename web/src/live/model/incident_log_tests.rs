@@ -1,6 +1,8 @@
 use super::*;
 use crate::live::fixtures::{id, snapshot, status};
+use crate::live::model::incidents::is_instant;
 use crate::live::model::state::View;
+use rumormill_api::causes::NODE_LOST;
 use rumormill_api::{Extended, IncidentView};
 use rumormill_core::Generation;
 
@@ -48,17 +50,22 @@ fn combined(responses: &[&[IncidentView]]) -> IncidentLog {
 }
 
 /// Formats the witness, the node, the event, the duration and the outcome of an incident.
-fn describe(incident: &Incident) -> String {
-    let Incident { view, witness, .. } = incident;
-    let parts = [incident.event().1, &incident.duration(60_000_000), incident.outcome()];
-    let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    format!("{witness} saw {}: {}", view.node, parts.join(", "))
+fn describe(incident: &Record) -> String {
+    let Record { view, witness, .. } = incident;
+    let seconds = (view.until_us.unwrap_or(60_000_000) - view.since_us) / 1_000_000;
+    let subject = if view.service.is_some() { "Instance" } else { "Node" };
+    let bound = if view.began_earlier { "at least " } else { "" };
+    let then = view.then.as_ref().map(|then| format!(", {then}")).unwrap_or_default();
+    format!("{witness} saw {}: {subject} {}, {bound}{seconds} s{then}", view.node, view.state)
 }
 
-/// Asserts that the incident list contains the `expected` rows at the 60-second mark.
+/// Asserts that the incident list contains the `expected` rows at the 60-second mark, in any order.
 #[track_caller]
 fn check(responses: &[&[IncidentView]], expected: &[&str]) {
-    let rows: Vec<_> = combined(responses).all.iter().map(describe).collect();
+    let mut rows: Vec<_> = combined(responses).all.iter().map(describe).collect();
+    let mut expected = expected.to_vec();
+    rows.sort();
+    expected.sort();
     assert_eq!(rows, expected);
 }
 
@@ -120,32 +127,29 @@ fn any_two_records_are_shown_unchanged_without_loss_or_duplication() {
 #[test]
 fn both_sides_of_a_partition_are_listed() {
     let [a, b] = ["a", "b"].map(|node| [down(node, (10, 30), "alive")]);
-    check(&[&b, &a, &b], &["b saw a: Node down, 20 s, recovered", "a saw b: Node down, 20 s, recovered"]);
+    check(&[&b, &a, &b], &["b saw a: Node down, 20 s, alive", "a saw b: Node down, 20 s, alive"]);
 }
 
 #[test]
-fn causes_are_listed_before_their_effects() {
-    let on_e = |span, then| IncidentView { node: id("e"), ..db(span, then) };
+fn one_returned_member_is_queried_for_each_outage() {
     let own = [
-        on_e((1, 9), "up"),
-        down("d", (3, 8), "alive"),
-        down("f", (25, 26), "alive"),
-        on_e((48, 0), ""),
-        down("g", (50, 0), ""),
+        down("c", (1, 9), "alive"),
+        down("d", (3, 9), "alive"),
+        down("e", (20, 25), "restarted"),
+        down("f", (30, 35), "alive"),
     ];
-    let rows: Vec<_> =
-        combined(&[&own]).all.iter().map(|it| (it.view.node.to_string(), it.is_open())).collect();
-    assert_eq!(
-        rows,
-        [("g", true), ("e", true), ("f", false), ("d", false), ("e", false)]
-            .map(|(node, is_open)| (node.to_owned(), is_open))
-    );
+    let mut log = combined(&[&own]);
+    assert_eq!(log.returned(&["c", "d", "e", "f"].map(id).each_ref()), ["c", "f"].map(id));
+    assert_eq!(log.returned(&[&id("d")]), [id("d")]);
+    log.record(Source::Returned, id("c"), extended(&[down("a", (2, 9), "alive")]));
+    assert_eq!(log.all.len(), own.len());
+    assert_eq!(log.for_another_node().reconnections.len(), 4);
 }
 
 #[test]
 fn most_complete_record_of_an_incident_is_shown() {
     let c = |span| [down("c", span, "alive")];
-    let cut = |witness, s| format!("{witness} saw c: Node down, {s} s, recovered");
+    let cut = |witness, s| format!("{witness} saw c: Node down, {s} s, alive");
     check(&[&c((35, 36)), &c((10, 36))], &[&cut("b", 26)]);
     check(&[&c((12, 36)), &c((10, 36))], &[&cut("a", 24)]);
     check(&[&c((29, 60)), &c((10, 30))], &[&cut("a", 31), &cut("b", 20)]);
@@ -155,19 +159,19 @@ fn most_complete_record_of_an_incident_is_shown() {
 #[test]
 fn frozen_witness_does_not_lengthen_an_outage() {
     let [frozen, awake] = [37, 17].map(|until_s| [down("c", (10, until_s), "restarted")]);
-    check(&[&frozen, &awake], &["b saw c: Node down, 7.0 s, node restarted"]);
-    check(&[&awake, &frozen], &["a saw c: Node down, 7.0 s, node restarted"]);
+    check(&[&frozen, &awake], &["b saw c: Node down, 7 s, restarted"]);
+    check(&[&awake, &frozen], &["a saw c: Node down, 7 s, restarted"]);
 }
 
 #[test]
 fn service_outage_ends_at_the_earliest_recorded_recovery() {
-    check(&[&[db((10, 27), "up")], &[db((10, 13), "up")]], &["b saw c: Instance down, 3.0 s, recovered"]);
+    check(&[&[db((10, 27), "up")], &[db((10, 13), "up")]], &["b saw c: Instance down, 3 s, up"]);
 }
 
 #[test]
 fn separate_incidents_from_one_witness_stay_separate() {
     let twice = [db((10, 11), "up"), db((12, 14), "up")];
-    let expected = ["a saw c: Instance down, 1.0 s, recovered", "a saw c: Instance down, 2.0 s, recovered"];
+    let expected = ["a saw c: Instance down, 1 s, up", "a saw c: Instance down, 2 s, up"];
     check(&[&twice, &twice], &expected);
     let mut log = combined(&[&twice]);
     log.record(Source::Oldest, id("a"), extended(&twice));
@@ -179,11 +183,11 @@ fn graceful_leave_is_separate_from_the_preceding_suspicion() {
     let left = |since_s| member("c", "left", (since_s, 0), "");
     check(
         &[&[member("c", "suspect", (10, 40), "left"), late(left(40))], &[left(30)]],
-        &["b saw c: Node left", "a saw c: Node suspected, 30 s, node left or was forgotten"],
+        &["b saw c: Node left, 30 s", "a saw c: Node suspect, 30 s, left"],
     );
     check(
         &[&[late(member("c", "left", (40, 50), "restarted"))]],
-        &["a saw c: Node left, at least 10 s, node restarted"],
+        &["a saw c: Node left, at least 10 s, restarted"],
     );
 }
 
@@ -198,10 +202,7 @@ fn outage_before_a_restart_does_not_replace_the_outage_after_it() {
     let after = IncidentView { generation: Generation(2), ..late(db((30, 54), "up")) };
     check(
         &[&[after], &[db((26, 31), "restarted")]],
-        &[
-            "b saw c: Instance down, 5.0 s, node restarted",
-            "a saw c: Instance down, at least 24 s, recovered",
-        ],
+        &["b saw c: Instance down, 5 s, restarted", "a saw c: Instance down, at least 24 s, up"],
     );
 }
 
@@ -210,18 +211,18 @@ fn restart_is_one_line_even_if_one_witness_never_suspected_the_member() {
     let missed = [member("e", "suspect", (36, 37), "restarted")];
     for noticed_s in [38, 59] {
         let noticed = [down("e", (noticed_s, noticed_s), "restarted")];
-        check(&[&missed, &noticed], &["a saw e: Node suspected, 1.0 s, node restarted"]);
-        check(&[&noticed, &missed], &["b saw e: Node suspected, 1.0 s, node restarted"]);
+        check(&[&missed, &noticed], &["a saw e: Node suspect, 1 s, restarted"]);
+        check(&[&noticed, &missed], &["b saw e: Node suspect, 1 s, restarted"]);
     }
 }
 
 #[test]
 fn witness_that_missed_a_graceful_leave_adds_no_second_restart() {
     let noticed = [down("e", (40, 40), "restarted")];
-    check(&[&noticed], &["a saw e: Node restarted"]);
+    check(&[&noticed], &["a saw e: Node down, 0 s, restarted"]);
     check(
         &[&noticed, &[member("e", "left", (25, 28), "restarted")]],
-        &["b saw e: Node left, 3.0 s, node restarted"],
+        &["b saw e: Node left, 3 s, restarted"],
     );
 }
 
@@ -232,7 +233,7 @@ fn only_closed_incidents_outlive_their_witness() {
     for witness in ["b", "w"] {
         log.record(Source::Oldest, id(witness), Vec::new());
         let rows: Vec<_> = log.all.iter().map(describe).collect();
-        assert_eq!(rows, ["a saw c: Node down, 10 s", "b saw d: Node down, 10 s, recovered"]);
+        assert_eq!(rows, ["a saw c: Node down, 10 s", "b saw d: Node down, 10 s, alive"]);
     }
     let mut view = View::default();
     view.apply(snapshot(0, status("a", 1), vec![]), 0);
@@ -240,12 +241,12 @@ fn only_closed_incidents_outlive_their_witness() {
     view.apply(snapshot(0, status("w", 1), vec![]), 0);
     view.queries.incidents.record(Source::Connected, id("w"), Vec::new());
     let rows: Vec<_> = view.queries.incidents.all.iter().map(describe).collect();
-    assert_eq!(rows, ["b saw d: Node down, 10 s, recovered"], "the closed incident survives a failover");
+    assert_eq!(rows, ["b saw d: Node down, 10 s, alive"], "the closed incident survives a failover");
 }
 
 #[test]
 fn unreachable_service_shows_its_last_known_state() {
-    check(&[&[db((10, 46), NODE_LOST)]], &["a saw c: Instance down, 36 s, node became unreachable"]);
+    check(&[&[db((10, 46), NODE_LOST)]], &["a saw c: Instance down, 36 s, gone with its node"]);
     check(
         &[&[down("c", (9, 0), ""), db((10, 0), "")]],
         &["a saw c: Node down, 51 s", "a saw c: Instance down, 50 s"],
@@ -255,7 +256,7 @@ fn unreachable_service_shows_its_last_known_state() {
 #[test]
 fn oldest_members_supply_incidents_from_before_the_observed_node_started() {
     let own = [late(down("c", (40, 0), "")), down("d", (45, 55), "restarted")];
-    let d = "a saw d: Node down, 10 s, node restarted";
+    let d = "a saw d: Node down, 10 s, restarted";
     check(&[&own], &["a saw c: Node down, at least 20 s", d]);
     let oldest = [
         down("c", (5, 0), ""),
@@ -267,13 +268,10 @@ fn oldest_members_supply_incidents_from_before_the_observed_node_started() {
     let expected = [
         "b saw c: Node down, 55 s",
         d,
-        "w saw b: Node down, 10 s, node restarted",
-        "b saw a: Node down, 15 s, node restarted",
+        "w saw b: Node down, 10 s, restarted",
+        "b saw a: Node down, 15 s, restarted",
     ];
     check(&[&own, &oldest, &next], &expected);
     let log = combined(&[&own, &oldest]);
-    assert_eq!(
-        log.of_member(&id("c")),
-        Some(&Incident { view: oldest[0].clone(), witness: id("b"), affected: Vec::new() })
-    );
+    assert_eq!(log.of_member(&id("c")), Some(&Record::new(extended(&oldest).remove(0), id("b"))));
 }

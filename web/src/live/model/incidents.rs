@@ -5,6 +5,7 @@
 //! to the node that recorded it (its witness), or omitted because another record covers it.
 
 use rumormill_api::IncidentView;
+use rumormill_api::causes::{NODE_LOST, Record};
 use rumormill_core::NodeId;
 
 /// Maximum expected difference between the times at which two nodes notice the same event, in microseconds.
@@ -13,31 +14,19 @@ const TOLERANCE_US: u64 = 5_000_000;
 /// Upper bound on the time that a service's first health check is expected to take, in microseconds.
 const FIRST_CHECK_US: u64 = 1_000_000;
 
-/// The outcome of a service's incident if the witness lost contact with the service's node.
-pub const NODE_LOST: &str = "gone with its node";
-
-/// An incident, and the node that recorded it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Incident {
-    pub view: IncidentView,
-    pub witness: NodeId,
-    /// For the incident of a member, the names of its services when the incident began. Released nodes report none.
-    pub affected: Vec<String>,
-}
-
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
-pub fn distinct<'a>(all: impl Iterator<Item = &'a Incident>, own: &[Incident]) -> Vec<&'a Incident> {
+pub fn distinct<'a>(all: impl Iterator<Item = &'a Record>, own: &[Record]) -> Vec<&'a Record> {
     // An incident counts as ongoing only if the connected node also reports it as ongoing.
     let is_confirmed = |it: &IncidentView| {
-        own.iter().any(|Incident { view, .. }| {
+        own.iter().any(|Record { view, .. }| {
             is_ongoing(view) && is_same_subject(view, it) && view.state == it.state
         })
     };
-    let mut kept: Vec<&Incident> = Vec::new();
+    let mut kept: Vec<&Record> = Vec::new();
     for new in all.filter(|it| !is_start(&it.view) && (!is_ongoing(&it.view) || is_confirmed(&it.view))) {
         // Two records from the same witness are separate incidents, unless they start at the same time and
         // are thus duplicates.
-        let is_rival = |it: &Incident| it.witness != new.witness || it.view.since_us == new.view.since_us;
+        let is_rival = |it: &Record| it.witness != new.witness || it.view.since_us == new.view.since_us;
         if !kept.iter().any(|it| is_rival(it) && covers(&it.view, &new.view)) {
             kept.retain(|it| !(is_rival(it) && covers(&new.view, &it.view)));
             kept.push(new);

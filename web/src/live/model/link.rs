@@ -1,6 +1,7 @@
 //! Parses and formats Live's URL query, which names the connected node, the tab and the selection.
 
 use crate::draw::views::ViewKind;
+use crate::live::model::changes::Filter;
 use crate::route::{Route, Section, decode, encode, value};
 use rumormill_core::NodeId;
 
@@ -47,6 +48,12 @@ pub struct Link {
     pub service: Option<String>,
     /// The time before which the Events tab lists key changes, in microseconds since the Unix epoch.
     pub before_us: Option<u64>,
+    /// The text in the tab's search field.
+    pub search: String,
+    /// The status to which the Nodes or Services tab is limited, or an empty string.
+    pub status: String,
+    /// The filter for the key changes in the Events tab.
+    pub changes: Filter,
 }
 
 impl Link {
@@ -72,6 +79,13 @@ impl Link {
             member,
             service: value("service"),
             before_us: value("before").and_then(|time| time.parse().ok()),
+            search: value("q").unwrap_or_default(),
+            status: value("status").unwrap_or_default(),
+            changes: Filter {
+                prefix: value("prefix").unwrap_or_default(),
+                node: value("writer").unwrap_or_default(),
+                token: value("by").unwrap_or_default(),
+            },
         }
     }
 
@@ -89,7 +103,12 @@ impl Link {
     }
 
     pub fn to_key(&self, key: &str) -> Self {
-        Self { key: Some(key.to_owned()), ..self.to(Tab::Keys) }
+        let search = if self.tab == Tab::Keys { self.search.clone() } else { String::new() };
+        Self { key: Some(key.to_owned()), search, ..self.to(Tab::Keys) }
+    }
+
+    pub fn to_changes_before(&self, before_us: u64) -> Self {
+        Self { before_us: Some(before_us), ..self.to(Tab::Events) }
     }
 
     /// Returns the URL fragment, including `#`.
@@ -110,10 +129,15 @@ impl std::fmt::Display for Link {
             ("sel", self.member.as_ref().map(NodeId::as_str)),
             ("service", self.service.as_deref()),
             ("before", before.as_deref()),
+            ("q", Some(&self.search)),
+            ("status", Some(&self.status)),
+            ("prefix", Some(&self.changes.prefix)),
+            ("writer", Some(&self.changes.node)),
+            ("by", Some(&self.changes.token)),
         ];
         let mut separator = "";
         for (name, value) in pairs {
-            if let Some(value) = value {
+            if let Some(value) = value.filter(|value| !value.is_empty()) {
                 write!(f, "{separator}{name}={}", encode(value))?;
                 separator = "&";
             }
@@ -164,6 +188,9 @@ mod tests {
                 member: NodeId::new("n-3").ok(),
                 service: Some("a&b".to_owned()),
                 before_us: Some(7),
+                search: "two words ".to_owned(),
+                status: "down".to_owned(),
+                changes: Filter { prefix: "app/".to_owned(), node: "n1".to_owned(), token: "a@b".to_owned() },
             };
             assert_eq!(Link::parse(&link.to_string()), link);
         }

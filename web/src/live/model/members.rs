@@ -8,6 +8,7 @@ use crate::live::model::queries::Details;
 use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
 use crate::live::model::state::{SeenMember, View};
+use rumormill_api::causes::is_browser_tab;
 use rumormill_api::{CapacityLevel, MemberView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::ordered::Map;
@@ -118,6 +119,7 @@ pub struct MemberRow {
     pub id: NodeId,
     /// Whether this member is the connected node.
     pub is_self: bool,
+    pub is_browser_tab: bool,
     pub health: Health,
     pub address: Option<String>,
     /// The member's SWIM incarnation number.
@@ -149,7 +151,14 @@ impl MemberRow {
     /// Returns `true` if the member counts towards the size of the cluster. Members that have left do not, nor
     /// do browser nodes that are down, because closing a tab is routine.
     pub fn is_expected(&self) -> bool {
-        self.health.is_up() || (self.health != Health::Left && self.address.is_some())
+        self.health.is_up() || (self.health != Health::Left && !self.is_browser_tab)
+    }
+
+    /// Returns `true` for a browser node that is down or has left. It is hidden by default.
+    pub fn is_closed_tab(&self) -> bool {
+        self.is_browser_tab
+            && matches!(self.health, Health::Down | Health::Left)
+            && self.instances.total() == 0
     }
 
     pub fn needs_attention(&self) -> bool {
@@ -160,7 +169,11 @@ impl MemberRow {
 
     /// Returns the member's address without the usual `ws://` prefix and `/gossip` suffix.
     pub fn host(&self) -> &str {
-        let address = self.address.as_deref().unwrap_or("browser node");
+        let address = self.address.as_deref().unwrap_or(if self.is_browser_tab {
+            "browser node"
+        } else {
+            "no address"
+        });
         address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip")
     }
 }
@@ -198,6 +211,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
+        is_browser_tab: is_browser_tab(seen),
         health,
         address: seen.address.clone(),
         incarnation: seen.incarnation.0,
@@ -225,7 +239,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
             .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
         fanout: own.map(|own| own.tuning.fanout).or(running.map(|it| it.tuning.fanout)),
         zone: zone(seen, view).to_owned(),
-        tags: labels::tags(&seen.tags),
+        tags: labels::tags(&seen.tags).join(", "),
         warning: running.and_then(warning),
     }
 }

@@ -1,6 +1,7 @@
 //! The dashboard's model of a live cluster, and the data derived from it. These modules perform no I/O:
 //! callers pass in the node's messages and the current time.
 
+pub mod changes;
 pub mod diff;
 pub mod draft;
 pub mod events;
@@ -19,9 +20,11 @@ pub mod rates;
 pub mod replay;
 pub mod replicas;
 pub mod requests;
+pub mod search;
 pub mod services;
 pub mod shortcuts;
 pub mod state;
 pub mod summary;
+pub mod text_format;
 pub mod values;
 pub mod zones;

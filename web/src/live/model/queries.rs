@@ -8,6 +8,7 @@ use crate::live::model::propagation::Propagation;
 use crate::live::model::replay::Gathering;
 use crate::live::model::replicas::Replicas;
 use rumormill_api::exact::{Command, Json, Reply, Request};
+use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
     MemberView, PeerQuery, SeenView, StoreView, SyncView,
@@ -143,9 +144,13 @@ pub struct Queries {
     pub replicas: Option<Replicas>,
     /// The members' traces, while they are being collected for a recording.
     pub recording: Option<Gathering>,
+    /// The names of the members that are missing from the latest recording, or an empty string.
+    pub unrecorded: String,
     /// Name of the member tag that the connected node uses to assign zones.
     pub zone_tag: Option<String>,
     pub incidents: IncidentLog,
+    /// The nodes that are in maintenance. Nodes before version 0.3.0 report none.
+    pub maintenance: Vec<NodeMaintenance>,
     pub lost_writes: LostWrites,
     /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
     pub backfill_after_us: Option<u64>,
@@ -183,6 +188,10 @@ impl Queries {
         rumormill_core::sort::sort_by(&mut others, |a, b| a.generation.cmp(&b.generation));
         let oldest = [Source::Oldest, Source::SecondOldest].into_iter().zip(&others);
         due.extend(oldest.map(|(source, member)| (Query::Incidents(source, member.id.clone()), TIMEOUT_MS)));
+        let names: Vec<&NodeId> = others.iter().map(|member| &member.id).collect();
+        for member in self.incidents.returned(&names) {
+            due.push((Query::Incidents(Source::Returned, member), TIMEOUT_MS));
+        }
         due.extend(self.lost_writes.former().map(|writer| (Query::Received(writer.clone()), FAST_MS)));
         // Updates do not report purged members, but the node's member list reveals them.
         due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
@@ -262,6 +271,7 @@ impl Queries {
 
     /// Builds a query for the full trace of each of `members`.
     pub fn request_traces(&mut self, members: &[NodeId], own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
+        self.unrecorded.clear();
         self.recording = Some(Gathering::new(members.iter().cloned(), now_ms));
         members.iter().filter_map(|member| self.request(Query::Trace(member.clone()), own, now_ms)).collect()
     }
@@ -291,7 +301,10 @@ impl Queries {
                 }
             }
             Query::Incidents(source, member) => {
-                if let Ok(ExtendedIncidentList { incidents, .. }) = parse(value) {
+                if let Ok(ExtendedIncidentList { incidents, maintenance, .. }) = parse(value) {
+                    if source == Source::Connected {
+                        self.maintenance = maintenance;
+                    }
                     self.incidents.record(source, member, incidents);
                 }
             }

@@ -3,7 +3,7 @@
 //! module performs no I/O.
 
 use crate::format::counted;
-use crate::worker::recording::file::{NodeFacts, lines};
+use crate::worker::recording::file::{NodeFacts, partial_lines};
 use rumormill_api::{FactList, PastView};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 /// Time to wait for the members' traces, in milliseconds. It exceeds the node's own query timeout.
-const PATIENCE_MS: u64 = 4_500;
+const TIMEOUT_MS: u64 = 10_000;
 
 /// A member's reply to the query `past`.
 #[derive(Debug, Clone, PartialEq)]
@@ -63,7 +63,13 @@ impl Gathering {
 
     /// Returns `true` if all members have responded or the deadline has passed.
     pub fn is_done(&self, now_ms: u64) -> bool {
-        now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.replies.values().all(Option::is_some)
+        now_ms.saturating_sub(self.since_ms) >= TIMEOUT_MS || self.replies.values().all(Option::is_some)
+    }
+
+    /// Returns the members that have not returned a trace.
+    pub fn missing(&self) -> Vec<NodeId> {
+        let failed = self.replies.iter().filter(|(_, reply)| !matches!(reply, Some(Ok(_))));
+        failed.map(|(member, _)| member.clone()).collect()
     }
 
     /// Returns the recording in the trace file format. `through` is the connected node.
@@ -103,7 +109,7 @@ impl Gathering {
             known: false,
             live: true,
         };
-        Ok(lines(&header, &all_facts, &records))
+        Ok(partial_lines(&header, &self.missing(), &all_facts, &records))
     }
 }
 
@@ -222,7 +228,7 @@ mod tests {
         let facts =
             format!(r#","facts":{{"records":[{{"at":902400,"fact":{applied}}}],"evicted_us":900100}}"#);
         gathering.take(id("n3"), Ok(reply(&late, &facts)));
-        assert!(!gathering.is_done(PATIENCE_MS - 1) && gathering.is_done(PATIENCE_MS));
+        assert!(!gathering.is_done(TIMEOUT_MS - 1) && gathering.is_done(TIMEOUT_MS));
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 

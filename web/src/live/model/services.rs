@@ -12,6 +12,7 @@ pub struct Counts {
     pub passing: usize,
     pub degraded: usize,
     pub down: usize,
+    pub maintenance: usize,
 }
 
 impl Counts {
@@ -23,6 +24,7 @@ impl Counts {
 
     pub fn add(&mut self, instance: &InstanceView) {
         match instance.health {
+            _ if instance.maintenance.is_some() => self.maintenance += 1,
             Health::Up => self.passing += 1,
             Health::Degraded => self.degraded += 1,
             Health::Down => self.down += 1,
@@ -30,7 +32,7 @@ impl Counts {
     }
 
     pub fn total(self) -> usize {
-        self.passing + self.failing()
+        self.passing + self.failing() + self.maintenance
     }
 
     pub fn failing(self) -> usize {
@@ -50,7 +52,11 @@ impl Counts {
 /// Formats as, for example, `2 of 3 passing`.
 impl std::fmt::Display for Counts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} of {} passing", self.passing, self.total())
+        write!(f, "{} of {} passing", self.passing, self.total())?;
+        if self.maintenance > 0 {
+            write!(f, ", {} in maintenance", self.maintenance)?;
+        }
+        Ok(())
     }
 }
 
@@ -79,7 +85,9 @@ pub fn grouped<'a>(instances: impl IntoIterator<Item = &'a InstanceView>) -> Vec
     };
     let mut services: Vec<Service<'_>> = instances.chunk_by(|a, b| a.name == b.name).map(service).collect();
     sort_by(&mut services, |a, b| {
-        a.counts.severity().cmp(&b.counts.severity()).then_with(|| natural_order(a.name, b.name))
+        let impact = |counts: Counts| [counts.down, counts.degraded, counts.maintenance];
+        let by_severity = a.counts.severity().cmp(&b.counts.severity());
+        by_severity.then(impact(b.counts).cmp(&impact(a.counts))).then_with(|| natural_order(a.name, b.name))
     });
     services
 }
@@ -102,5 +110,16 @@ mod tests {
         let summary: Vec<_> = services.iter().map(|it| format!("{}: {}", it.name, it.counts)).collect();
         assert_eq!(summary, ["zoo: 0 of 1 passing", "shop: 2 of 3 passing", "api: 1 of 1 passing"]);
         assert!(services[1].instances.iter().map(|it| it.node.as_str()).eq(["n3", "n2", "n10"]));
+    }
+
+    #[test]
+    fn down_sorts_before_degraded_and_maintenance_is_no_failure() {
+        let mut instances =
+            [("a", Health::Down), ("b", Health::Degraded), ("c", Health::Up), ("c", Health::Down)]
+                .map(|(name, health)| instance("n1", name, health));
+        instances[0].maintenance = Some("upgrade".to_owned());
+        let order: Vec<_> =
+            grouped(&instances).iter().map(|service| (service.name, service.counts.severity())).collect();
+        assert_eq!(order, [("c", Severity::Warning), ("b", Severity::Warning), ("a", Severity::Info)]);
     }
 }

@@ -9,6 +9,7 @@ use crate::live::model::requests::Requests;
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
 use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};
 use rumormill_core::ordered::Map;
+use rumormill_core::store::RESERVED_PREFIX;
 use rumormill_core::{Kind, NodeId, Status};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -275,6 +276,9 @@ impl View {
     }
 
     fn insert(&mut self, entry: EntryView, now_ms: u64) {
+        if entry.key.starts_with(RESERVED_PREFIX) {
+            return;
+        }
         self.on_key_changed(&entry.key, now_ms);
         self.entries.insert((entry.key.clone(), entry.kind), entry);
     }

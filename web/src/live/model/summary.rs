@@ -1,13 +1,12 @@
 //! The health of the whole cluster, for the status line and the Overview tab.
 
-use crate::format::{counted, group};
+use crate::format::counted;
 use crate::live::model::labels::{Severity, short};
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
-use crate::live::model::services::{self, Counts};
+use crate::live::model::services::Counts;
 use crate::live::model::state::View;
-
-/// Maximum number of problems in the status line.
-const PROBLEMS_MAX: usize = 2;
+use rumormill_api::causes::{self, Cause, Group, Input};
+use rumormill_core::NodeId;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
@@ -16,6 +15,8 @@ pub struct Summary {
     pub nodes_up: usize,
     pub nodes_in_sync: usize,
     pub instances: Counts,
+    /// The incidents, grouped by cause and sorted by impact.
+    pub groups: Vec<Group>,
     /// The problems, worst first.
     pub problems: Vec<(Severity, String)>,
 }
@@ -32,21 +33,18 @@ impl Summary {
             Some((severity, text))
         };
         let instances = Counts::of(view.instances());
-        let services = if instances.down > 0 { services::grouped(view.instances()) } else { Vec::new() };
-        let down = services.iter().filter(|service| service.counts.severity() == Severity::Critical).count();
-        let failing = format!(
-            "{} of {} failing",
-            group(instances.failing() as u64),
-            counted(instances.total(), "instance", "instances")
-        );
-        let merges = view.queries.incidents.open().any(|incident| incident.view.state == "merged");
-        let problems = [
-            nodes(Severity::Critical, "down", &|row| row.health == Health::Down),
-            (down > 0)
-                .then(|| (Severity::Critical, format!("{} down", counted(down, "service", "services")))),
-            merges.then(|| (Severity::Critical, "Clusters merged".to_owned())),
-            nodes(Severity::Warning, "suspected", &|row| row.health == Health::Suspect),
-            (instances.failing() > 0).then_some((Severity::Warning, failing)),
+        let members: Vec<_> = view.members().collect();
+        let groups = causes::group(&Input {
+            members: &members,
+            instances: view.instances(),
+            maintenance: &view.queries.maintenance,
+            records: &view.queries.incidents.all,
+            reconnections: &view.queries.incidents.reconnections,
+        });
+        let failures = groups.iter().filter(|group| group.needs_attention());
+        let failures = failures.map(|group| (group.severity, group.headline.clone()));
+        // Only the affected node knows about these problems, so they have no incident.
+        let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
             // A fanout of 0 disables anti-entropy and failure detection, so the other figures cannot be trusted.
             nodes(Severity::Warning, "with fanout 0", &|row| row.health.is_up() && row.fanout == Some(0)),
@@ -57,16 +55,53 @@ impl Summary {
             nodes_up: expected().filter(|row| row.health.is_up()).count(),
             nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
             instances,
-            problems: problems.into_iter().flatten().collect(),
+            problems: failures.chain(warnings.into_iter().flatten()).collect(),
+            groups,
         }
+    }
+
+    /// Returns the open incidents, including maintenance.
+    pub fn open(&self) -> impl Iterator<Item = &Group> {
+        self.groups.iter().take_while(|group| group.is_open())
+    }
+
+    /// Returns the number of open incidents, without maintenance.
+    pub fn failure_count(&self) -> usize {
+        self.open().filter(|group| group.needs_attention()).count()
+    }
+
+    /// Returns the severity of the worst open incident that `is_wanted` selects.
+    pub fn severity(&self, is_wanted: &dyn Fn(&Group) -> bool) -> Severity {
+        self.open().find(|group| is_wanted(group)).map_or(Severity::Info, |group| group.severity)
+    }
+
+    /// Returns the severity of the worst open incident of unreachable nodes.
+    pub fn nodes_severity(&self) -> Severity {
+        self.severity(&|group| group.cause == Cause::Unreachable)
+    }
+
+    /// Returns the severity of the worst open incident that makes instances fail.
+    pub fn services_severity(&self) -> Severity {
+        if self.instances.failing() == 0 {
+            return Severity::Info;
+        }
+        self.severity(&|group| !group.services.is_empty())
+    }
+
+    /// Returns the severity of the worst open incident of a node or of its instances.
+    pub fn node_severity(&self, node: &NodeId) -> Severity {
+        self.severity(&|group| group.symptoms.iter().any(|symptom| symptom.node == *node))
     }
 
     /// Returns the status line, which starts with the worst problem, and that problem's severity.
     pub fn status(&self) -> (Severity, String) {
-        if let Some((severity, _)) = self.problems.first() {
-            let texts: Vec<&str> =
-                self.problems.iter().take(PROBLEMS_MAX).map(|(_, text)| text.as_str()).collect();
-            return (*severity, texts.join(" · "));
+        match self.problems.as_slice() {
+            [] => {}
+            [only] => return only.clone(),
+            [(severity, text), others @ ..] => return (*severity, format!("{text} · {} more", others.len())),
+        }
+        if let Some(maintenance) = self.open().next() {
+            return (Severity::Info, maintenance.headline.clone());
         }
         let state = if self.nodes > 1 && self.nodes_in_sync == self.nodes { "in sync" } else { "up" };
         (Severity::Info, format!("Healthy · {} {state}", counted(self.nodes, "node", "nodes")))
@@ -77,7 +112,7 @@ impl Summary {
 /// and more than one.
 pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
     let own = short(&rows.iter().find(|row| row.is_self)?.id);
-    let nodes = || rows.iter().filter(|row| row.is_expected() && (row.is_self || row.address.is_some()));
+    let nodes = || rows.iter().filter(|row| row.is_expected() && !row.is_browser_tab);
     let (down, all) = (nodes().filter(|row| row.health == Health::Down).count(), nodes().count());
     (down > 1 && down * 2 >= all).then(|| {
         let text = format!(
@@ -117,10 +152,11 @@ mod tests {
         let (alive, down) = (("b", Status::Alive), ("c", Status::Down));
         check(&[], &[], Severity::Info, "Healthy · 1 node up");
         check(&[alive, ("l", Status::Left)], &[Check::Up], Severity::Info, "Healthy · 2 nodes in sync");
-        check(&[alive], &[Check::Up, Check::Down], Severity::Warning, "1 of 2 instances failing");
-        check(&[alive], &[Check::Down], Severity::Critical, "1 service down · 1 of 1 instance failing");
-        check(&[("b", Status::Suspect), down], &[], Severity::Critical, "c down · b suspected");
-        check(&[("b", Status::Down), down], &[], Severity::Critical, "2 nodes down");
+        check(&[alive], &[Check::Up, Check::Down], Severity::Warning, "shop is failing");
+        check(&[alive], &[Check::Down], Severity::Critical, "shop is down");
+        check(&[("b", Status::Suspect), down], &[], Severity::Critical, "2 nodes unreachable");
+        check(&[down], &[Check::Down], Severity::Critical, "shop is down · 1 more");
+        check(&[("b", Status::Down), down], &[], Severity::Critical, "2 nodes unreachable");
     }
 
     #[test]

@@ -84,7 +84,39 @@ pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
 pub fn shown_key(text: &str) -> String {
     let is_blank = |end: Option<char>| end.is_none_or(|end| end.is_whitespace() && end != '\n');
     let hides = is_blank(text.chars().next()) || is_blank(text.chars().next_back());
-    if hides { Value::from(text).to_string() } else { text.to_owned() }
+    if hides { escape_direction(&Value::from(text).to_string()) } else { escape_direction(text) }
+}
+
+/// Escapes the Unicode direction controls, which are invisible and reorder the text that follows them.
+pub fn escape_direction(text: &str) -> String {
+    let mut escaped = String::new();
+    for letter in text.chars() {
+        match letter {
+            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
+                escaped.extend(letter.escape_unicode())
+            }
+            _ => escaped.push(letter),
+        }
+    }
+    escaped
+}
+
+/// Returns `true` if a key's name suggests a secret. Lists hide its value, in case the screen is shared.
+pub fn is_sensitive(key: &str) -> bool {
+    let name = key.to_ascii_lowercase().replace(['_', '-'], "");
+    ["secret", "password", "token", "credential", "apikey", "privatekey"]
+        .iter()
+        .any(|word| name.contains(word))
+}
+
+/// Returns the content of a string, or `None` for any other value.
+pub fn as_text(value: &Json) -> Option<String> {
+    serde_json::from_str(value.0.get()).ok()
+}
+
+/// Formats a value for editing or comparing: a string as its text, and anything else as JSON.
+pub fn document(value: &Json) -> String {
+    as_text(value).or_else(|| indented(value)).unwrap_or_else(|| value.0.get().to_owned())
 }
 
 /// Pretty-prints an array or object that is too long for one line. Returns `None` for any other value.
@@ -180,5 +212,10 @@ mod tests {
         check(json!(null), "null");
         assert_eq!(typed(&json!("a ").into()), "a ", "trailing whitespace is not quoted in an input field");
         assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);
+    }
+
+    #[test]
+    fn direction_controls_are_escaped() {
+        assert_eq!(shown_key("a\u{202e}txt.exe"), r"a\u{202e}txt.exe");
     }
 }

@@ -6,18 +6,19 @@ use crate::live::model::lab_copy::round_trips;
 use crate::live::model::members::{MemberRow, zone};
 use crate::live::model::state::View;
 use crate::worker::batch::band::median;
+use rumormill_api::causes::is_browser_tab;
 use rumormill_core::sort::sort;
 
 /// Number of recent round trips to a zone from which the displayed median is computed.
 const TRIPS_MAX: usize = 15;
 
 pub fn are_several(view: &View) -> bool {
-    let mut zones = view.members().map(|member| zone(member, view));
+    let mut zones = view.members().filter(|member| !is_browser_tab(member)).map(|member| zone(member, view));
     zones.next().is_some_and(|first| zones.any(|other| other != first))
 }
 
-fn names(view: &View) -> Vec<&str> {
-    let mut names: Vec<&str> = view.members().map(|member| zone(member, view)).collect();
+fn names(rows: &[MemberRow]) -> Vec<&str> {
+    let mut names: Vec<&str> = rows.iter().map(|row| row.zone.as_str()).collect();
     sort(&mut names);
     names.dedup();
     names
@@ -25,10 +26,10 @@ fn names(view: &View) -> Vec<&str> {
 
 /// Returns the zones of `rows`, for the graph.
 pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
-    let names = names(view);
+    let names = names(rows);
     let trips = view.node().map(|own| round_trips(view.events.messages(), own)).unwrap_or_default();
     let title = |name: &&str| {
-        let count = nodes(view.members().filter(|member| zone(member, view) == *name).count() as u32);
+        let count = nodes(rows.iter().filter(|row| row.zone == *name).count() as u32);
         let there: Vec<_> = view.queryable().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
         let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
         let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());

@@ -2,12 +2,13 @@
 
 use crate::format::when;
 use crate::live::model::labels::Severity;
+use crate::live::model::link::Link;
 use crate::live::model::services::Counts;
-use crate::live::model::values::{JsonType, direction, json_type, shown_key};
+use crate::live::model::values::{JsonType, as_text, direction, is_sensitive, json_type, shown, shown_key};
 use crate::live::screen::Screen;
 use crate::ui::{Column, Table, Tone, in_parts};
 use rumormill_api::exact::Json;
-use rumormill_core::{Health, NodeId};
+use rumormill_core::NodeId;
 use yew::prelude::*;
 
 /// Returns the tone for a severity. `fine` is the tone for the absence of a problem.
@@ -25,20 +26,22 @@ pub(in crate::live) fn severity(severity: Severity) -> Html {
 }
 
 /// Renders how many instances are passing, or a dash if there are none.
-pub(in crate::live) fn counts(counts: Counts) -> Html {
+pub(in crate::live) fn counts(counts: Counts, severity: Severity) -> Html {
     if counts.total() == 0 {
-        "–".into()
-    } else {
-        chip(tone(counts.severity(), Tone::Good), counts.to_string())
+        return "–".into();
     }
+    let fine = if counts.maintenance > 0 { Tone::Still } else { Tone::Good };
+    chip(if counts.failing() > 0 { tone(severity, fine) } else { fine }, counts.to_string())
 }
 
-pub(in crate::live) fn instance_health(health: Health) -> Html {
-    match health {
-        Health::Up => chip(Tone::Good, "passing"),
-        Health::Degraded => chip(Tone::Warn, "degraded"),
-        Health::Down => chip(Tone::Bad, "down"),
-    }
+/// Renders labels or `name=value` pairs.
+pub(in crate::live) fn tags(tags: Vec<String>) -> Html {
+    tags.iter().map(|tag| html! { <><span class="live-tag">{ shown_key(tag) }</span>{ " " }</> }).collect()
+}
+
+/// Renders a link in the heading of a panel.
+pub(in crate::live) fn more(label: &'static str, link: &Link) -> Html {
+    html! { <a class="live-more" href={link.href()}>{ label }</a> }
 }
 
 /// Renders a time of day, with the day unless it is today.
@@ -47,7 +50,7 @@ pub(in crate::live) fn time(screen: &Screen, at_us: u64) -> Html {
 }
 
 pub(in crate::live) fn node_link(screen: &Screen, id: &NodeId) -> Html {
-    html! { <a href={screen.link.to_member(id).href()} data-testid={format!("live-member-{id}")}>{ id.as_str() }</a> }
+    html! { <a class="live-node-link" href={screen.link.to_member(id).href()} data-testid={format!("live-member-{id}")}>{ id.as_str() }</a> }
 }
 
 pub(in crate::live) fn service_link(screen: &Screen, name: &str) -> Html {
@@ -82,6 +85,18 @@ pub(in crate::live) fn value(value: &Json, text: &str) -> Html {
     let part = |(at, part): (usize, &str)| html! { <>{ (at > 0).then_some("\"") }<bdi>{ part }</bdi></> };
     let is_simple = json_type(value) == JsonType::String || text.is_ascii();
     html! { <bdi dir={direction(value)}>if is_simple { { text } } else { { for text.split('"').enumerate().map(part) } }</bdi> }
+}
+
+/// Renders the start of a key's value for a list.
+pub(in crate::live) fn preview(key: &str, json: &Json) -> Html {
+    if is_sensitive(key) {
+        return "••••••".into();
+    }
+    let text = match as_text(json) {
+        Some(text) if text.contains('\n') => shown_key(&text),
+        _ => shown(json),
+    };
+    value(json, &first_line(&text))
 }
 
 /// Returns the start of a text on one line.

@@ -22,52 +22,68 @@ pub(in crate::live) struct ConfirmProps {
     pub action: Callback<Done>,
     /// The consequences of the action.
     pub children: Html,
-}
-
-#[derive(Clone, PartialEq)]
-struct Open {
-    guard: AttrValue,
-    is_running: bool,
-    error: Option<String>,
+    /// Whether the action is impossible, or its consequences are not known yet.
+    #[prop_or_default]
+    pub is_blocked: bool,
+    /// Called when a [`ConfirmDialog`] is cancelled, or its action has succeeded.
+    #[prop_or_default]
+    pub onclose: Callback<()>,
 }
 
 #[component]
 pub(in crate::live) fn Confirm(props: &ConfirmProps) -> Html {
-    let state = use_state(|| None::<Open>);
-    let set = |value: Option<Open>| {
-        let state = state.setter();
-        Callback::from(move |()| state.set(value.clone()))
+    let is_open = use_state(|| false);
+    let set_open = |value: bool| {
+        let is_open = is_open.setter();
+        Callback::from(move |()| is_open.set(value))
     };
-    let fresh = Open { guard: props.guard.clone(), is_running: false, error: None };
-    let dialog = state.as_ref().map(|open| {
-        let (setter, opened, action) = (state.setter(), open.clone(), props.action.clone());
-        let onclick = Callback::from(move |()| {
-            setter.set(Some(Open { is_running: true, error: None, ..opened.clone() }));
-            let (setter, opened) = (setter.clone(), opened.clone());
-            action.emit(Callback::from(move |result: Result<String, String>| {
-                setter.set(result.err().map(|error| Open { error: Some(error), ..opened.clone() }));
-            }));
-        });
-        let is_outdated = open.guard != props.guard && !open.is_running;
-        let changed = is_outdated.then(|| "The value has changed since you opened this dialog. Cancel and review it first.".to_owned());
-        html! {
-            <Dialog title={props.question.clone()} testid="live-confirm" onclose={set(None)}>
-                { props.children.clone() }
-                if let Some(error) = changed.or(open.error.as_ref().map(|error| format!("Failed: {error}"))) {
-                    <p class="field-error" role="alert" data-testid="live-confirm-error">{ error }</p>
-                }
-                <div class="buttons">
-                    <Button label={props.label.clone()} kind={ButtonKind::Danger} disabled={is_outdated} idle={open.is_running}
-                        testid="live-confirm-yes" {onclick} />
-                    <Button label="Cancel" testid="live-confirm-no" onclick={set(None)} />
-                </div>
-            </Dialog>
-        }
-    });
     html! {
         <>
-            <Button label={props.label.clone()} icon={props.icon} testid={props.testid.clone()} onclick={set(Some(fresh))} />
-            { dialog }
+            <Button label={props.label.clone()} icon={props.icon} testid={props.testid.clone()} onclick={set_open(true)} />
+            if *is_open { <ConfirmDialog testid="live-confirm" onclose={set_open(false)} ..props.clone() /> }
         </>
+    }
+}
+
+/// The dialog of [`Confirm`], for an action whose button may disappear while the dialog is open.
+#[component]
+pub(in crate::live) fn ConfirmDialog(props: &ConfirmProps) -> Html {
+    let is_running = use_state(|| false);
+    let failure = use_state(|| None::<String>);
+    let first_guard = use_mut_ref(|| None);
+    let is_outdated = !props.is_blocked
+        && !*is_running
+        && *first_guard.borrow_mut().get_or_insert(props.guard.clone()) != props.guard;
+    let done: Done = {
+        let is_running = is_running.setter();
+        let failure = failure.setter();
+        let onclose = props.onclose.clone();
+        Callback::from(move |result| match result {
+            Ok(_) => onclose.emit(()),
+            Err(error) => {
+                is_running.set(false);
+                failure.set(Some(format!("Failed: {error}")));
+            }
+        })
+    };
+    let set_running = is_running.setter();
+    let onclick = props.action.reform(move |()| {
+        set_running.set(true);
+        done.clone()
+    });
+    let changed = is_outdated
+        .then_some("The value has changed since you opened this dialog. Cancel and review it first.");
+    html! {
+        <Dialog title={props.question.clone()} testid={props.testid.clone()} onclose={props.onclose.clone()}>
+            { props.children.clone() }
+            if let Some(error) = changed.or(failure.as_deref()) {
+                <p class="field-error" role="alert" data-testid="live-confirm-error">{ error }</p>
+            }
+            <div class="buttons">
+                <Button label={props.label.clone()} kind={ButtonKind::Danger} disabled={is_outdated || props.is_blocked}
+                    idle={*is_running} testid="live-confirm-yes" {onclick} />
+                <Button label="Cancel" testid="live-confirm-no" onclick={props.onclose.clone()} />
+            </div>
+        </Dialog>
     }
 }

@@ -4,11 +4,13 @@
 use crate::browser::element;
 use crate::format::natural_order;
 use crate::live::component::{ADDRESS_ID, Live};
-use crate::live::dial::connection::{Connection, Phase};
+use crate::live::dial::connection::Phase;
 use crate::live::model::labels::short;
+use crate::live::model::state::View;
 use crate::live::msg::Msg;
+use crate::live::panel::command::ShellCommand;
 use crate::route::{Route, Section};
-use crate::ui::{Button, ButtonKind, Empty, IconName, Select, close};
+use crate::ui::{Button, ButtonKind, IconName, Select, close};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
 
@@ -55,12 +57,17 @@ pub(in crate::live) fn address_form(live: &Live, on: &Callback<Msg>) -> Html {
 /// another address.
 pub(in crate::live) fn node_selector(
     mut members: Vec<(NodeId, String)>,
-    current: Option<&NodeId>,
+    view: &View,
     on: &Callback<Msg>,
 ) -> Html {
     sort_by(&mut members, |(a, _), (b, _)| natural_order(a.as_str(), b.as_str()));
+    let current = if view.is_current() { view.node() } else { None };
+    let label = |id: &NodeId| {
+        let is_active = view.members.get(id).is_some_and(|member| member.view.status.is_active());
+        if is_active { short(id) } else { format!("{} (unreachable)", short(id)) }
+    };
     let mut options: Vec<(AttrValue, AttrValue)> =
-        members.iter().map(|(id, _)| (id.to_string().into(), short(id).into())).collect();
+        members.iter().map(|(id, _)| (id.to_string().into(), label(id).into())).collect();
     options.push((OTHER.into(), "Other address…".into()));
     let onchange = on.reform(move |name: String| match members.iter().find(|(id, _)| id.as_str() == name) {
         Some((_, address)) => Msg::ConnectTo(address.clone()),
@@ -76,18 +83,26 @@ pub(in crate::live) fn node_selector(
     }
 }
 
-/// Renders the placeholder that is shown until the first snapshot arrives.
-pub(in crate::live) fn welcome(connection: &Connection) -> Html {
-    if *connection.phase() != Phase::Idle && connection.failure().is_none() {
-        return html! { <Empty title="Connecting…" /> };
-    }
+/// Renders the card that is shown until the first snapshot arrives. Above the sign-in form, it has only the address.
+pub(in crate::live) fn welcome(live: &Live, on: &Callback<Msg>) -> Html {
+    let connection = live.session.connection();
+    let is_alone = connection.challenge().is_none();
+    let is_connecting = *connection.phase() != Phase::Idle && connection.failure().is_none();
     html! {
-        <Empty title="Connect to a cluster">
-            <p>{ "Enter the address of any node, or paste a dashboard link. Live shows the cluster’s nodes, services, keys and events." }</p>
-            <p>
-                { "To try it, run " }<code>{ "rumormill demo" }</code>{ ", which starts five nodes on this machine and prints a link. The " }
-                <a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>{ " simulates a cluster in the browser." }
-            </p>
-        </Empty>
+        <div class="panel live-card">
+            if is_alone {
+                <h2>{ if is_connecting { "Connecting…" } else { "Connect to a cluster" } }</h2>
+                <p class="muted">{ "Enter the address of any node, or paste a dashboard link." }</p>
+            }
+            { address_form(live, on) }
+            if is_alone {
+                <p>{ "To try Rumormill, start five nodes on this machine:" }</p>
+                <ShellCommand testid="live-hint-demo" text="rumormill demo" />
+                <p class="muted">
+                    { "The " }<a href={Route::to(Section::Lab, "").to_string()}>{ "Lab" }</a>
+                    { " simulates a cluster in the browser." }
+                </p>
+            }
+        </div>
     }
 }

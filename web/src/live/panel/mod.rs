@@ -8,3 +8,7 @@ pub(super) mod help;
 pub(super) mod sign_in;
 pub(super) mod status;
 pub(super) mod traffic;
+pub(super) mod code_field;
+pub(super) mod command;
+pub(super) mod diff;
+pub(super) mod undo;

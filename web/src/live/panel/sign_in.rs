@@ -4,6 +4,7 @@ use crate::address::NodeAddress;
 use crate::browser::{element, page};
 use crate::live::dial::failure::Challenge;
 use crate::live::dial::{hints, token};
+use crate::live::panel::command::ShellCommand;
 use crate::ui::{Button, ButtonKind, use_latest};
 use yew::prelude::*;
 
@@ -46,7 +47,7 @@ pub(in crate::live) fn SignIn(props: &SignInProps) -> Html {
     let error = is_invalid.then(|| invalid.to_owned()).or(challenge.rejection.clone());
     let cluster = challenge.cluster.as_ref().map(|cluster| format!(" to {cluster}")).unwrap_or_default();
     html! {
-        <form class="panel live-sign-in" {onsubmit} novalidate=true aria-labelledby="live-sign-in-title" data-testid="live-sign-in">
+        <form class="panel live-card" {onsubmit} novalidate=true aria-labelledby="live-sign-in-title" data-testid="live-sign-in">
             <h2 id="live-sign-in-title">{ format!("Sign in{cluster}") }</h2>
             <div class="field">
                 <label class="field-label" for={FIELD_ID}>{ "Token or dashboard link" }</label>
@@ -63,10 +64,10 @@ pub(in crate::live) fn SignIn(props: &SignInProps) -> Html {
                 </p>
             </div>
             <p>{ "To create a token, run this on a machine that has the cluster key:" }</p>
-            <code class="command" data-testid="live-hint-token">{ hints::token(&challenge) }</code>
+            <ShellCommand testid="live-hint-token" text={hints::token(&challenge)} />
             if let Some(command) = hints::link(&address, &challenge) {
                 <p>{ "Or create a link, which works once within a minute:" }</p>
-                <code class="command" data-testid="live-hint-link">{ command }</code>
+                <ShellCommand testid="live-hint-link" text={command} />
             }
             <p class="field-hint">
                 { "Add --key-file FILE if the key is not in its default location." }

@@ -6,6 +6,7 @@ use crate::format::{age, counted};
 use crate::live::dial::connection::{Connection, Phase};
 use crate::live::dial::{failure::Failure, hints};
 use crate::live::panel::cells::tone;
+use crate::live::panel::command::ShellCommand;
 use crate::live::screen::Screen;
 use crate::ui::{Button, Notice, SourceBar, Tone};
 use rumormill_api::Protection;
@@ -46,7 +47,8 @@ pub(in crate::live) fn source_bar(
         }
         (Phase::Live { .. }, _) if view.status.is_some() => {
             let (severity, text) = screen.summary.status();
-            (text, tone(severity, Tone::Good))
+            let is_maintenance = screen.summary.open().next().is_some();
+            (text, tone(severity, if is_maintenance { Tone::Still } else { Tone::Good }))
         }
         (_, Some(_)) => (format!("Reconnecting{stale}"), Tone::Warn),
         (_, None) => ("Connecting".to_owned(), Tone::Busy),
@@ -74,7 +76,7 @@ pub(in crate::live) fn failure(
         <Notice tone={Tone::Warn} title={failure.title()} testid="live-failure">
             <p>{ failure.explain(address, &page::origin()) }</p>
             if *failure == Failure::OriginNotAllowed {
-                <code class="command" data-testid="live-hint-origin">{ hints::allow_origin(address, &page::origin()) }</code>
+                <ShellCommand testid="live-hint-origin" text={hints::allow_origin(address, &page::origin())} />
             }
             <p class="live-retry">
                 { stale.map(|node| format!("Showing the last data from {node}. ")) }

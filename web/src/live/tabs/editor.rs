@@ -7,9 +7,12 @@ use crate::live::model::link::Tab;
 use crate::live::model::requests::{Outcome, WriteRequest};
 use crate::live::model::shortcuts::KEY_FIELD_ID;
 use crate::live::model::state::View;
+use crate::live::model::text_format::Format;
 use crate::live::model::values::{shown, shown_key};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
+use crate::live::panel::code_field::LineNumbers;
+use crate::live::panel::diff::Diff;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::live::session::clock_ms;
 use crate::ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, in_parts, use_latest};
@@ -60,9 +63,19 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             "set" => (Operation::Insert, ""),
             _ => (Operation::Set, ""),
         };
-        (draft.operation, draft.content, draft.ttl_s) = (operation, content.to_owned(), None);
+        draft.operation = operation;
+        draft.content = content.to_owned();
+        draft.ttl_s = None;
+        draft.format = Format::Detect;
         draft.set_key(draft.key.clone(), view);
     });
+    let on_format = {
+        let state = state.clone();
+        Callback::from(move |name: AttrValue| {
+            let switch = if name == "json" { Draft::switch_to_json } else { Draft::switch_to_text };
+            state.change(|state| switch(&mut state.draft));
+        })
+    };
     let onsubmit = {
         let (state, screen) = (state.clone(), Rc::clone(screen));
         Callback::from(move |event: SubmitEvent| {
@@ -112,8 +125,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let outcomes = view.requests.iter().take(OUTCOMES_MAX).enumerate().filter(is_listed);
     html! {
-        <form class="live-editor" hidden={screen.link.key.as_ref().is_some_and(|key| !screen.claims.covers(key))}
-            {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
+        <form class="live-editor" {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
             <div class="live-editor-row" hidden={!is_new}>
                 <div class="field">
                     <label class="field-label" for={KEY_FIELD_ID}>{ "Key" }</label>
@@ -124,11 +136,16 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                     choices={vec![Choice::new("register", "Register"), Choice::new("counter", "Counter"), Choice::new("set", "Set")]} />
             </div>
             <div class="field">
-                <label class="field-label" for="live-content">{ label }</label>
-                <textarea class={classes!("input", "mono", is_multiline.then_some("is-multiline"))} id="live-content" rows="1" value={draft.content.clone()}
-                    dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} oninput={on_input(|draft, text, _| draft.content = text)}
-                    readonly={screen.claims.role < Role::Write} autocomplete="off" autocapitalize="off" spellcheck="false"
-                    data-testid="live-content" aria-describedby="live-write-help" />
+                <div class="live-code-head">
+                    <label class="field-label" for="live-content">{ label }</label>
+                    if is_multiline { { format_switch(draft, on_format) } }
+                </div>
+                <div class={classes!("live-code", "mono", is_multiline.then_some("is-multiline"))}><div>
+                    <LineNumbers text={draft.content.clone()} />
+                    <textarea id="live-content" value={draft.content.clone()} oninput={on_input(|draft, text, _| draft.content = text)}
+                        dir={if is_like_json(&draft.content) { "ltr" } else { "auto" }} readonly={screen.claims.role < Role::Write}
+                        autocomplete="off" autocapitalize="off" spellcheck="false" data-testid="live-content" aria-describedby="live-write-help" />
+                </div></div>
             </div>
             <div class="live-editor-actions">
                 if is_multiline && !draft.is_multi_value(&view) {
@@ -153,8 +170,28 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                     </p>
                 }
             </div>
+            { unsaved_changes(draft) }
             <div role="status"><ul class="outcomes">{ for outcomes.map(|(_, request)| outcome(request, &view)) }</ul></div>
         </form>
+    }
+}
+
+fn format_switch(draft: &Draft, onchange: Callback<AttrValue>) -> Html {
+    if !draft.can_be_text() {
+        return html! { <span class="live-tag">{ "JSON" }</span> };
+    }
+    let value = if draft.format.is_json(&draft.content) { "json" } else { "text" };
+    let choices = vec![Choice::new("text", "Text"), Choice::new("json", "JSON")];
+    html! { <Segmented label="Format" name="live-format" {value} {choices} {onchange} /> }
+}
+
+/// Renders the diff of an edited value with several lines.
+fn unsaved_changes(draft: &Draft) -> Html {
+    html! {
+        if draft.is_edited && draft.original.is_some() && draft.content.contains('\n') {
+            <p class="live-label">{ "Unsaved changes" }</p>
+            <Diff old={draft.original.clone()} new={Some(draft.value())} testid="live-draft-diff" />
+        }
     }
 }
 
@@ -182,9 +219,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
         let written = Some(request.command.key().to_owned()).filter(|_| request.is_done());
         // Keep any input that the user typed while the write was pending.
         let is_saved = |draft: &Draft| match &request.command {
-            Command::Set { value, .. } | Command::Put { value, .. } => {
-                *value == crate::live::model::values::value_from(&draft.content)
-            }
+            Command::Set { value, .. } | Command::Put { value, .. } => *value == draft.value(),
             _ => true,
         };
         state.change(|state| {

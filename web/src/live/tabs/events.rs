@@ -1,10 +1,12 @@
 //! The Events tab: incidents, recent key changes, and the connected node's events.
 
-use super::history::RecentChanges;
+use super::changes::RecentChanges;
+use super::filters::search_field;
 use super::incidents;
-use super::key_list::search_field;
 use crate::format::{counted, time_of_day, when};
 use crate::live::model::events::{Category, Row};
+use crate::live::model::labels::Severity;
+use crate::live::model::search::Search;
 use crate::live::panel::cells::{self, instance_link, key_link, node_link, note};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, Panel, events::switch};
@@ -20,21 +22,20 @@ pub(in crate::live) fn EventsTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let changes = html! { <RecentChanges key="changes" screen={Rc::clone(screen)} /> };
     let (first, last) =
         if screen.link.before_us.is_some() { (Some(changes), None) } else { (None, Some(changes)) };
-    html! { <>{ first }{ incidents::table(screen, None) }{ last }<EventTable screen={Rc::clone(screen)} /></> }
+    html! { <>{ first }{ incidents::panel(screen, None) }{ last }<EventTable screen={Rc::clone(screen)} /></> }
 }
 
 #[component]
 fn EventTable(ScreenProps { screen }: &ScreenProps) -> Html {
-    let search = use_state(String::new);
+    let search = Search::new(&screen.link.search);
     let shown = use_state(|| Category::ALL.map(|category| category != Category::Connections));
     // A copy of the log, while the table is paused.
     let paused = use_state(|| None);
-    let (view, text) = (screen.view(), search.trim().to_lowercase());
+    let view = screen.view();
     let is_wanted = |row: &Row| {
         let fields =
             [row.event, &row.subject, &row.detail, row.node.as_ref().map_or("", |node| node.as_str())];
-        shown[row.category as usize]
-            && (text.is_empty() || fields.iter().any(|field| field.to_lowercase().contains(&text)))
+        shown[row.category as usize] && search.matches(fields)
     };
     let rows = paused.as_ref().unwrap_or(&view.events).newest(ROWS_MAX, &is_wanted);
     let toggle = |category: Category| {
@@ -48,17 +49,18 @@ fn EventTable(ScreenProps { screen }: &ScreenProps) -> Html {
             Callback::from(move |_| shown.set(next)),
         )
     };
-    let (set_search, model, pause) = (search.setter(), screen.model.clone(), paused.clone());
+    let model = screen.model.clone();
+    let pause = paused.clone();
     let on_pause =
         Callback::from(move |()| pause.set(pause.is_none().then(|| model.borrow().events.clone())));
     let actions = html! {
         <>
             <div class="switches" role="group" aria-label="Event types">{ for Category::ALL.map(toggle) }</div>
-            { search_field("Search events", &search, Callback::from(move |text| set_search.set(text))) }
+            { search_field("Search events", &screen.link, &screen.on) }
             <Button label="Pause" pressed={paused.is_some()} testid="live-events-pause" onclick={on_pause} />
         </>
     };
-    let columns = ["Time", "Severity", "Node", "Event", "Subject", "Details"];
+    let columns = ["Time", "Node", "Event", "Subject", "Details"];
     html! {
         <Panel title={format!("Events on {}", view.node().map_or("", |node| node.as_str()))} testid="live-events" {actions}>
             if view.events.dropped > 0 {
@@ -86,9 +88,8 @@ fn event_row(screen: &Screen, row: &Row) -> Html {
     html! {
         <tr data-testid="live-event">
             <td><time class="num">{ time_of_day(Instant::from_micros(row.at_us)) }{ day }</time></td>
-            <td>{ cells::severity(row.severity) }</td>
             <td>{ row.node.as_ref().map(|node| node_link(screen, node)) }</td>
-            <td class="live-event">{ row.event }</td>
+            <td class="live-event">{ row.event }if row.severity != Severity::Info { { " " }{ cells::severity(row.severity) } }</td>
             <td>{ subject }</td>
             <td class="live-detail">{ &row.detail }</td>
         </tr>

@@ -1,122 +1,195 @@
-//! Renders incidents, as a table and as short summaries.
+//! Renders incidents. Each row is one cause, and expands to its symptoms.
 
-use crate::live::model::incident_log::Incident;
-use crate::live::model::link::{Link, Tab};
-use crate::live::model::services::{self, Service};
-use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of};
+use super::changes::{Conflicts, PrecedingChanges};
+use crate::format::{age, at_least, natural_order};
+use crate::live::model::values::escape_direction;
+use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of, tone};
 use crate::live::screen::Screen;
-use crate::ui::Panel;
-use rumormill_core::NodeId;
+use crate::ui::{Button, ButtonKind, Panel, Tone};
+use rumormill_api::causes::{Cause, Group, NODE_LOST, State, Symptom};
+use rumormill_core::ordered::Set;
+use rumormill_core::{NodeId, sort::sort_by};
+use std::rc::Rc;
 use yew::prelude::*;
 
-/// Maximum number of rows in the table.
+/// Maximum number of incidents in the full list, and of symptoms in an expanded incident.
 const ROWS_MAX: usize = 100;
 
-/// Maximum number of affected services that are named in an incident's summary, and in its table row.
-const SUMMARY_SERVICES_MAX: usize = 8;
-const ROW_SERVICES_MAX: usize = 32;
+/// Maximum number of nodes that a row names.
+const NAMED_MAX: usize = 4;
 
 /// Renders the incidents of one node, or of all nodes.
-pub(super) fn table(screen: &Screen, node: Option<&NodeId>) -> Html {
-    let view = screen.view();
-    let log = &view.queries.incidents;
-    let incidents: Vec<_> =
-        log.all.iter().filter(|it| node.is_none_or(|node| it.view.node == *node)).collect();
-    let services = services::grouped(view.instances());
-    let row = |incident: &&Incident| {
-        let (severity, event) = incident.event();
-        let outcome = if incident.is_open() { "ongoing" } else { incident.outcome() };
-        let duration = incident.duration(screen.now_us);
-        let separator = if duration.is_empty() || outcome.is_empty() { "" } else { ", " };
-        html! {
-            <tr class={incident.is_open().then_some("is-open")} data-testid="live-incident">
-                <td>{ cells::time(screen, incident.view.since_us) }</td>
-                <td>{ cells::severity(severity) }</td>
-                <td>{ node_link(screen, &incident.view.node) }</td>
-                <td class="live-event">{ event }</td>
-                <td>{ subject(screen, incident, &services, ROW_SERVICES_MAX) }</td>
-                <td>{ format!("{duration}{separator}{outcome}") }</td>
-                <td class="live-detail">
-                    <p>{ reason(incident) }</p>
-                    <p class="muted">{ format!("Seen by {}. ", incident.witness) }{ changes_link(screen, incident) }</p>
-                </td>
-            </tr>
-        }
+pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
+    let is_wanted = |group: &Group| match (node, &group.cause) {
+        (None, _) => true,
+        (Some(node), Cause::Partition(sides)) => sides.iter().any(|side| side.contains(node)),
+        (Some(node), _) => group.nodes().contains(&node),
     };
-    let columns = ["Time", "Severity", "Node", "Event", "Subject", "Duration", "Details"];
+    let count = screen.summary.groups.iter().filter(|group| is_wanted(group)).count();
+    let is_loaded = screen.view().queries.incidents.is_loaded();
     html! {
         <Panel title="Incidents" testid="live-incidents">
-            if incidents.is_empty() {
-                { note(if log.is_loaded() { "No incidents." } else { "The node has not reported its incidents." }) }
-            } else {
-                { cells::table("Incidents, open ones first", "live-incident-table", &columns, incidents.iter().take(ROWS_MAX).map(row).collect()) }
-            }
-            if incidents.len() > ROWS_MAX { { note(format!("{} more are not shown.", incidents.len() - ROWS_MAX)) } }
+            if count == 0 { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
+            { list(screen, &is_wanted, ROWS_MAX, false) }
+            if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
         </Panel>
     }
 }
 
-/// Renders an open incident as a list item, with its start time, its cause and the affected services.
-pub(super) fn summary(screen: &Screen, incident: &Incident) -> Html {
-    let ((severity, event), view) = (incident.event(), &incident.view);
-    let has_services =
-        incident.instance().is_none() && screen.view().instances().iter().any(|it| it.node == view.node);
-    let affected =
-        || subject(screen, incident, &services::grouped(screen.view().instances()), SUMMARY_SERVICES_MAX);
+/// Renders up to `limit` incidents. With `has_lead`, the first is larger and shows the changes that preceded it.
+pub(super) fn list(
+    screen: &Rc<Screen>,
+    is_wanted: &dyn Fn(&Group) -> bool,
+    limit: usize,
+    has_lead: bool,
+) -> Html {
+    let groups = screen.summary.groups.iter().enumerate().filter(|(_, group)| is_wanted(group));
+    let mut keys = Set::new();
+    let rows = groups.take(limit).map(|(index, group)| {
+        let first = &group.symptoms[0];
+        let mut key = format!(
+            "{} {} {}",
+            first.node,
+            first.instance.as_deref().unwrap_or_default(),
+            first.until_us.unwrap_or(0)
+        );
+        while !keys.insert(key.clone()) {
+            key.push('+');
+        }
+        let is_lead = has_lead && index == 0 && group.needs_attention();
+        html! { <Incident {key} screen={Rc::clone(screen)} {index} {is_lead} /> }
+    });
+    html! { <ul class="live-list">{ for rows }</ul> }
+}
+
+#[derive(Clone, Debug, PartialEq, Properties)]
+struct IncidentProps {
+    screen: Rc<Screen>,
+    /// The incident's position in the summary.
+    index: usize,
+    is_lead: bool,
+}
+
+#[component]
+fn Incident(IncidentProps { screen, index, is_lead }: &IncidentProps) -> Html {
+    let is_expanded = use_state(|| false);
+    let toggle = is_expanded.clone();
+    let groups = &screen.summary.groups;
+    let group = &groups[*index];
+    let label = match group.is_open() {
+        false => "resolved",
+        true if group.needs_attention() => group.severity.as_str(),
+        true => "maintenance",
+    };
+    let is_partition = |group: &Group| matches!(group.cause, Cause::Partition(_));
+    let shows_conflicts = is_partition(group) && (*is_expanded || !groups[..*index].iter().any(is_partition));
+    let shows_changes = *is_lead || (*is_expanded && group.needs_attention());
     html! {
-        <li data-testid="live-open-incident">
-            <p>
-                { cells::chip(cells::tone(severity, crate::ui::Tone::Still), event) }
-                <span>
-                    if let Some(id) = incident.instance() { { instance_link(screen, &view.node, id) }{ " on " } }
-                    { node_link(screen, &view.node) }
-                </span>
-            </p>
-            <p class="muted">{ "Since " }{ cells::time(screen, view.since_us) }{ format!(" ({}). ", incident.duration(screen.now_us)) }{ changes_link(screen, incident) }</p>
-            <p>{ reason(incident) }</p>
-            if has_services && view.state == "down" { <p>{ "Affects " }{ affected() }</p> }
+        <li class={classes!("live-incident", is_lead.then_some("is-lead"))} data-testid="live-incident" data-state={label}>
+            <div class="live-incident-head">
+                <h3>{ escape_direction(&group.title) }</h3>
+                { cells::chip(tone(group.severity, Tone::Still), label) }
+            </div>
+            <div class="live-incident-facts">
+                <p>
+                    <span>{ period(screen, group.since_us, group.until_us, group.began_earlier) }</span>
+                    <span>{ subject(screen, group) }</span>
+                    if !group.reason.is_empty() && !is_partition(group) { <span class="live-reason">{ escape_direction(&group.reason) }</span> }
+                </p>
+                if let Some(since_us) = group.since_us && screen.history_api().is_some() {
+                    <a class="live-more" href={screen.link.to_changes_before(since_us).href()} data-testid="live-changes-before">{ "Changes before" }</a>
+                }
+                <Button label="Details" kind={ButtonKind::Quiet} pressed={*is_expanded} testid="live-incident-details"
+                    onclick={move |()| toggle.set(!*toggle)} />
+            </div>
+            if *is_expanded { { details(screen, group) } }
+            if let Some(since_us) = group.since_us {
+                if shows_changes { <PrecedingChanges screen={Rc::clone(screen)} {since_us} services={group.services.clone()} /> }
+                if let Some(until_us) = group.until_us && shows_conflicts { <Conflicts screen={Rc::clone(screen)} {since_us} {until_us} /> }
+            }
         </li>
     }
 }
 
-/// Renders the affected instance, or up to `count` affected services of a node. Services that are not in
-/// `services` come first, and the others keep their order.
-fn subject(screen: &Screen, incident: &Incident, services: &[Service<'_>], count: usize) -> Html {
-    let node = &incident.view.node;
-    if let Some(id) = incident.instance() {
-        return instance_link(screen, node, id);
-    }
-    let is_open = incident.is_open() && incident.view.service.is_none();
-    if !is_open && incident.affected.is_empty() {
-        return Html::default();
-    }
-    let is_affected = |service: &&Service<'_>| match is_open {
-        true => service.instances.iter().any(|instance| instance.node == *node),
-        false => incident.affected.iter().any(|name| name == service.name),
-    };
-    let lost = incident.affected.iter().filter(|name| services.iter().all(|service| service.name != *name));
-    let lost = lost.map(|name| format!("{name} (no longer registered)").into());
-    let links = services.iter().filter(is_affected).map(|service| service_link(screen, service.name));
-    some_of(lost.chain(links).collect::<Vec<Html>>().into_iter(), count)
-}
-
-fn reason(incident: &Incident) -> String {
-    match (incident.reason(), &incident.view.service) {
-        ("", None) if incident.view.state != "left" && incident.event().1 != "Node restarted" => {
-            "No response to probes.".to_owned()
-        }
-        ("", _) => String::new(),
-        (error, None) => format!("Connection failed: {error}."),
-        (output, Some(_)) => output.to_owned(),
-    }
-}
-
-/// Renders the link to the key changes that preceded an incident, if the session may read them.
-fn changes_link(screen: &Screen, incident: &Incident) -> Html {
-    let link = Link { before_us: Some(incident.view.since_us), ..screen.link.to(Tab::Events) };
+/// Renders a start time and a duration.
+fn period(screen: &Screen, since_us: Option<u64>, until_us: Option<u64>, began_earlier: bool) -> Html {
+    let Some(since_us) = since_us else { return "Start not recorded".into() };
+    let elapsed_ms = until_us.unwrap_or(screen.now_us).saturating_sub(since_us) / 1_000;
+    let duration = if began_earlier { at_least(elapsed_ms) } else { age(elapsed_ms) };
     html! {
-        if screen.admin_api().is_some() && screen.view().has_facts() {
-            <a href={link.href()} data-testid="live-changes-before">{ "Changes before" }</a>
-        }
+        <>
+            if until_us.is_none() { { "Since " } }
+            { cells::time(screen, since_us) }
+            if until_us != Some(since_us) { { format!(" ({duration})") } }
+        </>
     }
+}
+
+/// Renders the links to the affected service and nodes.
+fn subject(screen: &Screen, group: &Group) -> Html {
+    let links = |mut nodes: Vec<&NodeId>| {
+        sort_by(&mut nodes, |a, b| natural_order(a.as_str(), b.as_str()));
+        some_of(nodes.iter().map(|node| node_link(screen, node)), NAMED_MAX)
+    };
+    let nodes = group.nodes();
+    match &group.cause {
+        Cause::Partition([larger, smaller]) => {
+            html! { <>{ links(larger.iter().collect()) }{ " / " }{ links(smaller.iter().collect()) }</> }
+        }
+        Cause::Service(name) => {
+            let place =
+                if nodes.len() > NAMED_MAX { format!("{} nodes", nodes.len()).into() } else { links(nodes) };
+            html! { <>{ service_link(screen, name) }{ " on " }{ place }</> }
+        }
+        _ => links(nodes),
+    }
+}
+
+fn details(screen: &Screen, group: &Group) -> Html {
+    let row = |symptom: &Symptom| {
+        let subject = match &symptom.instance {
+            Some(id) => instance_link(screen, &symptom.node, id),
+            None => some_of(symptom.services.iter().map(|name| service(screen, name)), ROWS_MAX),
+        };
+        let is_unexplained = symptom.reason.is_empty()
+            && symptom.instance.is_none()
+            && matches!(symptom.state, State::Down | State::Suspect);
+        html! {
+            <tr data-testid="live-symptom">
+                <td class="live-event">{ node_link(screen, &symptom.node) }</td>
+                <td class="live-detail">{ subject }</td>
+                <td>{ symptom.state.as_str() }{ outcome(symptom).map(|text| format!(", then {text}")) }</td>
+                <td>{ period(screen, symptom.since_us, symptom.until_us, symptom.began_earlier) }</td>
+                <td class="live-detail">
+                    { if is_unexplained { "No response to probes".to_owned() } else { escape_direction(&symptom.reason) } }
+                    <span class="muted">{ symptom.witness.as_ref().map(|node| format!(" (seen by {node})")) }</span>
+                </td>
+            </tr>
+        }
+    };
+    let rows = group.symptoms.iter().take(ROWS_MAX).map(row).collect();
+    html! {
+        <>
+            { cells::table("Symptoms, oldest first", "live-symptoms", &["Node", "Services", "State", "Time", "Reason"], rows) }
+            if group.symptoms.len() > ROWS_MAX { { note(format!("Showing the first {ROWS_MAX}.")) } }
+        </>
+    }
+}
+
+fn service(screen: &Screen, name: &str) -> Html {
+    let is_registered = screen.view().instances().iter().any(|instance| instance.name == name);
+    if is_registered { service_link(screen, name) } else { format!("{name} (no longer registered)").into() }
+}
+
+/// Describes how a symptom ended.
+fn outcome(symptom: &Symptom) -> Option<&str> {
+    Some(match symptom.then.as_deref()? {
+        _ if symptom.state == State::Restarted => return None,
+        "alive" | "up" => "recovered",
+        "restarted" => "node restarted",
+        "left" => "node left or was forgotten",
+        "withdrawn" => "deregistered",
+        NODE_LOST => "node left or went down",
+        other => other,
+    })
 }

@@ -1,12 +1,14 @@
 //! The tree of keys in the Key/Value tab, and its search.
 
-use crate::browser::element;
+use super::filters::search_field;
+use crate::browser::page;
 use crate::format::{counted, group};
 use crate::live::model::key_tree::{self, Item, Line};
 use crate::live::model::link::{Link, Tab};
-use crate::live::model::shortcuts::SEARCH_ID;
-use crate::live::model::values::{searchable, shown, shown_key};
-use crate::live::panel::cells::{self, first_line, note};
+use crate::live::model::search::Search;
+use crate::live::model::values::{searchable, shown_key};
+use crate::live::msg::Msg;
+use crate::live::panel::cells::{self, note};
 use crate::live::session::Model;
 use crate::ui::{Button, ButtonKind, Panel, one_line};
 use rumormill_api::exact::EntryView;
@@ -19,20 +21,13 @@ const LINES: usize = 200;
 /// All prefixes are expanded initially in a store with at most this many entries.
 const EXPANDED_MAX: usize = 30;
 
-/// Renders the search field of a tab.
-pub(super) fn search_field(label: &'static str, text: &str, on_change: Callback<String>) -> Html {
-    html! {
-        <input class="input live-search" type="search" id={SEARCH_ID} data-testid={SEARCH_ID} placeholder="Search" aria-label={label}
-            value={text.to_owned()} oninput={on_change.reform(|event: InputEvent| element::value(&event))} autocomplete="off" spellcheck="false" />
-    }
-}
-
 #[derive(Clone, Debug, Properties)]
 pub(super) struct KeyListProps {
     pub model: Model,
     /// The revision of the model's entries.
     pub revision: u64,
     pub link: Link,
+    pub on: Callback<Msg>,
 }
 
 /// Building the tree visits every entry, so it is repeated only if the entries or the selection have changed.
@@ -43,26 +38,27 @@ impl PartialEq for KeyListProps {
 }
 
 #[component]
-pub(super) fn KeyList(KeyListProps { model, link, .. }: &KeyListProps) -> Html {
-    let (search, limit) = (use_state(String::new), use_state(|| LINES));
+pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Html {
+    let limit = use_state(|| LINES);
+    let exists = link.key.as_ref().is_some_and(|key| model.borrow().entries_of(key).next().is_some());
+    use_effect_with((link.key.clone(), exists), |_| {
+        page::reveal_within("#live-keys-body", ".live-tree [aria-current]")
+    });
     // The prefixes that the user has expanded or collapsed.
     let toggled = use_state(Map::<String, bool>::new);
     if link.tab != Tab::Keys {
         return Html::default();
     }
-    let (view, text) = (model.borrow(), search.trim().to_lowercase());
+    let view = model.borrow();
+    let search = Search::new(&link.search);
     let is_open = |prefix: &str| {
         let by_default = view.entries.len() <= EXPANDED_MAX
             || link.key.as_ref().is_some_and(|key| key.starts_with(prefix));
         toggled.get(&prefix.to_owned()).copied().unwrap_or(by_default)
     };
-    let is_found = |entry: &&EntryView| {
-        [entry.key.clone()]
-            .into_iter()
-            .chain(searchable(&entry.value))
-            .any(|it| it.to_lowercase().contains(&text))
-    };
-    let lines = match text.is_empty() {
+    let is_found =
+        |entry: &&EntryView| search.matches([entry.key.clone()].into_iter().chain(searchable(&entry.value)));
+    let lines = match search.is_empty() {
         true => key_tree::lines(view.entries.values(), &is_open),
         false => view
             .entries
@@ -84,7 +80,7 @@ pub(super) fn KeyList(KeyListProps { model, link, .. }: &KeyListProps) -> Html {
                 html! {
                     <li key={format!("prefix {}", line.path)} {style}>
                         <button type="button" class="text-button" aria-expanded={is_open.to_string()} {onclick} data-testid={format!("live-prefix-{}", line.path)}>
-                            { one_line(line.name) }<span class="muted num">{ group(count as u64) }</span>
+                            { one_line(&shown_key(line.name)) }<span class="muted num">{ group(count as u64) }</span>
                         </button>
                     </li>
                 }
@@ -94,7 +90,7 @@ pub(super) fn KeyList(KeyListProps { model, link, .. }: &KeyListProps) -> Html {
                     <a href={link.to_key(line.path).href()} aria-current={(link.key.as_deref() == Some(line.path)).then_some("true")}>
                         { one_line(&shown_key(line.name)) }
                         <span class="muted live-preview" data-testid={format!("live-value-{}", line.path)}>
-                            { cells::value(&entry.value, &first_line(&shown(&entry.value))) }
+                            { cells::preview(&entry.key, &entry.value) }
                         </span>
                     </a>
                 </li>
@@ -102,17 +98,26 @@ pub(super) fn KeyList(KeyListProps { model, link, .. }: &KeyListProps) -> Html {
         }
     };
     let total = counted(view.entries.len(), "key", "keys");
-    let title = if text.is_empty() { total } else { format!("{} of {total}", group(lines.len() as u64)) };
-    let (set_search, more, hidden) = (search.setter(), limit.clone(), lines.len().saturating_sub(*limit));
+    let title = if search.is_empty() { total } else { format!("{} of {total}", group(lines.len() as u64)) };
+    // A selected key beyond the first lines is shown in the middle of its neighbours.
+    let selected = lines.iter().position(|line| link.key.as_deref() == Some(line.path));
+    let skipped = selected.filter(|index| *index >= *limit).map_or(0, |index| index - *limit / 2);
+    let more = |hidden: usize, place: &str, testid: &'static str| {
+        let limit = limit.clone();
+        html! {
+            if hidden > 0 {
+                <Button label={format!("Show more ({} {place})", group(hidden as u64))} kind={ButtonKind::Quiet} {testid}
+                    onclick={move |()| limit.set(*limit + LINES)} />
+            }
+        }
+    };
     html! {
         <Panel {title} testid="live-keys" class="live-key-list" scrolls=true
-            actions={search_field("Search keys and values", &search, Callback::from(move |text| set_search.set(text)))}>
-            if lines.is_empty() { { note(if text.is_empty() { "No keys." } else { "No matching keys." }) } }
-            <ul class="live-tree mono">{ for lines.iter().take(*limit).map(line) }</ul>
-            if hidden > 0 {
-                <Button label={format!("Show more ({} remaining)", group(hidden as u64))} kind={ButtonKind::Quiet} testid="live-keys-more"
-                    onclick={move |()| more.set(*more + LINES)} />
-            }
+            actions={search_field("Search keys and values", link, on)}>
+            if lines.is_empty() { { note(if search.is_empty() { "No keys." } else { "No matching keys." }) } }
+            { more(skipped, "before", "live-keys-earlier") }
+            <ul class="live-tree mono">{ for lines.iter().skip(skipped).take(*limit).map(line) }</ul>
+            { more(lines.len().saturating_sub(skipped + *limit), "remaining", "live-keys-more") }
         </Panel>
     }
 }

@@ -16,32 +16,36 @@ use crate::live::screen::{Screen, ScreenProps};
 use crate::ui::{Button, IconName, Tone, in_parts};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
+use rumormill_core::store::RESERVED_PREFIX;
 use std::rc::Rc;
 use yew::prelude::*;
 
 /// Maximum number of set elements or conflicting values that get their own button.
 const PARTS_MAX: usize = 200;
 
-/// Renders the tab. It stays mounted while it is hidden, so that it keeps the search text and unsaved input.
+/// Renders the tab. It stays mounted while it is hidden, so that it keeps unsaved input.
 #[component]
 pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let (view, is_shown) = (screen.view(), screen.link.tab == Tab::Keys);
     let key = screen.link.key.as_deref().filter(|_| is_shown);
-    let is_hidden = key.is_some_and(|key| !screen.claims.covers(key));
+    let is_reserved = key.is_some_and(|key| key.starts_with(RESERVED_PREFIX));
+    let is_hidden = is_reserved || key.is_some_and(|key| !screen.claims.covers(key));
     html! {
         <div class={classes!("live-keys", key.map(|_| "has-selection"))} hidden={!is_shown}>
-            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} />
+            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} on={screen.on.clone()} />
             <div class="live-key-detail">
                 if is_shown { { sample_offer(screen) } }
                 <section class="panel live-key" aria-label="Editor" data-testid="live-key-panel">
                     { heading(screen, key) }
                     { key.map(|key| view.entries_of(key).map(|entry| contents(screen, entry)).collect::<Html>()) }
-                    if is_hidden {
+                    if is_reserved {
+                        { note("This key is reserved for the nodes.") }
+                    } else if is_hidden {
                         { note("This key is outside the token’s scope.") }
                     } else if key.is_some_and(|key| view.entries_of(key).next().is_none()) {
                         { note("This key has no value.") }
                     }
-                    <Editor screen={Rc::clone(screen)} />
+                    <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
                 if let Some(key) = key.filter(|_| !is_hidden) {
                     <KeyVersions screen={Rc::clone(screen)} />
@@ -74,7 +78,7 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
             <div class="buttons">
                 <a class="button" href={screen.link.to(Tab::Keys).href()} data-testid="live-new-key">{ if screen.can_write { "New key" } else { "Close" } }</a>
                 if screen.can_write && view.entries_of(key).next().is_some() {
-                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {key}?")} testid="live-delete" {guard} {action}>
+                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {}?", shown_key(key))} testid="live-delete" {guard} {action}>
                         <p>{ "The key is deleted on all nodes." }</p>
                     </Confirm>
                 }

@@ -22,6 +22,7 @@ pub(super) fn matrix(screen: &Screen) -> Html {
     let known: Set<&NodeId> =
         view.members.keys().chain(reports.iter().flat_map(|(_, report)| report.statuses.keys())).collect();
     let mut columns: Vec<&NodeId> = known.into_iter().collect();
+    columns.retain(|id| screen.closed_tabs.iter().all(|tab| tab.id != **id));
     let disputed = disputed(&reports, &columns);
     let (summary, is_cut) = (summary(&reports, &disputed), columns.len() > SIZE_MAX);
     // If not all members fit, show those that the others disagree about first, and then those that are not up.

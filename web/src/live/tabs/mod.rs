@@ -8,9 +8,13 @@ pub(super) mod overview;
 pub(super) mod services;
 pub(super) mod topology;
 
+mod change_row;
+mod changes;
 mod editor;
+mod filters;
 mod history;
 mod incidents;
 mod key_list;
 mod matrix;
 mod replication;
+mod timeline;

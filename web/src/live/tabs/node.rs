@@ -18,7 +18,12 @@ use yew::prelude::*;
 pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
     let view = screen.view();
     let back = html! { <a href={screen.link.to(Tab::Nodes).href()} data-testid="live-back">{ "Nodes" }</a> };
-    let Some(row) = screen.rows.iter().find(|row| Some(&row.id) == screen.link.member.as_ref()) else {
+    let Some(row) = screen
+        .rows
+        .iter()
+        .chain(&screen.closed_tabs)
+        .find(|row| Some(&row.id) == screen.link.member.as_ref())
+    else {
         let name = screen.link.member.as_ref().map(ToString::to_string).unwrap_or_default();
         return html! { <><p class="live-heading">{ back }</p>{ note(format!("The cluster has no node named {name}.")) }</> };
     };
@@ -28,22 +33,20 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
     rumormill_core::sort::sort_by(&mut instances, |a, b| {
         (a.health == rumormill_core::Health::Up).cmp(&(b.health == rumormill_core::Health::Up))
     });
-    let incident = view.queries.incidents.of_member(&row.id).filter(|incident| incident.is_open());
     html! {
         <>
             <header class="live-heading" data-testid="live-node-heading">
-                { back }<h2>{ row.id.as_str() }</h2>{ nodes::status(row) }
+                { back }<h2>{ row.id.as_str() }</h2>{ nodes::status(screen, row) }
                 <div class="buttons">{ actions(screen, row) }</div>
             </header>
             <Panel title="Details" testid="live-node-details">
                 if is_forgotten(row, &view) { { note("The node has been forgotten, and will be removed within 30 seconds.") } }
-                if let Some(incident) = incident { <ul class="live-list live-incident-list">{ incidents::summary(screen, incident) }</ul> }
                 { fact_list("live-node-facts", facts(row, &view)) }
             </Panel>
+            { incidents::panel(screen, Some(&row.id)) }
             <Panel title="Services" testid="live-node-services">
                 if instances.is_empty() { { note("This node has no services.") } } else { { services::instance_table(screen, &instances) } }
             </Panel>
-            { incidents::table(screen, Some(&row.id)) }
             if row.is_self { { traffic(&view) } }
         </>
     }
@@ -57,7 +60,7 @@ fn is_forgotten(row: &MemberRow, view: &View) -> bool {
 }
 
 fn actions(screen: &Screen, row: &MemberRow) -> Html {
-    let (id, address) = (&row.id, row.address.clone().filter(|_| row.health.is_up()));
+    let id = &row.id;
     let request = |method, route: String| {
         let api = screen.admin_api()?.clone();
         Some(Callback::from(move |done| api.send(method, &route, None, done)))
@@ -69,12 +72,13 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
     } else {
         screen.view().has_facts().then(|| format!("{member}/leave"))
     };
-    let leave = leave_route.filter(|_| address.is_some()).and_then(|route| request("POST", route));
+    let can_leave = row.address.is_some() && row.health.is_up();
+    let leave = if can_leave { leave_route.and_then(|route| request("POST", route)) } else { None };
     let forget = request("DELETE", member).filter(|_| matches!(row.health, Health::Down | Health::Left));
     let forget = forget.filter(|_| !is_forgotten(row, &screen.view()));
     html! {
         <>
-            if let Some(address) = address.filter(|_| !row.is_self) {
+            if let Some(address) = row.address.clone() && !row.is_self && row.health != Health::Left {
                 <Button label="Connect" icon={IconName::Link} title={format!("Show the cluster as {id} sees it")} testid="live-connect-to"
                     onclick={screen.send(move || Msg::ConnectTo(address.clone()))} />
             }
@@ -124,7 +128,7 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
             counters.map(|(_, messages, size, _)| format!("{} messages, {}", group(messages), bytes(size))),
         ),
         ("Throttled messages", counters.map(|(.., throttled)| group(throttled))),
-        ("Incarnation", Some(row.incarnation.to_string())),
+        ("SWIM incarnation", Some(row.incarnation.to_string())),
         (
             "Gossip",
             own.map(|own| {

@@ -2,12 +2,14 @@
 
 use crate::format::{age, counted, natural_order};
 use crate::live::graph::symbols::{Fill, labelled};
+use crate::live::model::labels;
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
+use crate::live::model::search::Search;
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::live::tabs::key_list::search_field;
-use crate::ui::{Button, Panel, RowField, Select, Tone};
+use crate::live::tabs::filters::{search_field, status_filter};
+use crate::ui::{Button, Panel, RowField, Tone};
 use rumormill_core::sort::sort_by;
 use std::cmp::Ordering;
 use yew::prelude::*;
@@ -37,15 +39,11 @@ type Column = (&'static str, fn(&MemberRow, &MemberRow) -> Ordering, fn(&Screen,
 
 const COLUMNS: [Column; 9] = [
     ("Node", |a, b| natural_order(a.id.as_str(), b.id.as_str()), |screen, row| node_link(screen, &row.id)),
-    (
-        "Status",
-        |a, b| (a.health, !a.needs_attention()).cmp(&(b.health, !b.needs_attention())),
-        |_, row| status(row),
-    ),
+    ("Status", |a, b| (a.health, !a.needs_attention()).cmp(&(b.health, !b.needs_attention())), status),
     (
         "Services",
         |a, b| b.instances.failing().cmp(&a.instances.failing()),
-        |_, row| cells::counts(row.instances),
+        |screen, row| cells::counts(row.instances, screen.summary.node_severity(&row.id)),
     ),
     ("Sync", |a, b| a.sync.cmp(&b.sync), |_, row| sync(row)),
     ("Version", |a, b| natural_order(&a.version, &b.version), |_, row| or_dash(&row.version)),
@@ -55,7 +53,7 @@ const COLUMNS: [Column; 9] = [
         |_, row| or_dash(&row.uptime_ms.map(age).unwrap_or_default()),
     ),
     ("Zone", |a, b| natural_order(&a.zone, &b.zone), |_, row| or_dash(&row.zone)),
-    ("Tags", |a, b| a.tags.cmp(&b.tags), |_, row| or_dash(&row.tags)),
+    ("Tags", |a, b| a.tags.cmp(&b.tags), tags),
     ("Address", |a, b| natural_order(a.host(), b.host()), |_, row| row.host().into()),
 ];
 
@@ -70,18 +68,22 @@ const ROWS_MAX: usize = 500;
 
 #[component]
 pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
-    let (search, filter) = (use_state(String::new), use_state(String::new));
+    let search = Search::new(&screen.link.search);
+    let filter = &screen.link.status;
     // The column, and whether its order is reversed.
     let order = use_state(|| (STATUS, false));
-    let (text, (sorted, is_reversed)) = (search.trim().to_lowercase(), *order);
+    let (sorted, is_reversed) = *order;
     let is_wanted = |row: &&MemberRow| {
         let fields = [row.id.as_str(), row.host(), &row.version, &row.tags];
         (filter.is_empty()
             || *filter == row.health.as_str()
             || (*filter == ATTENTION && row.needs_attention()))
-            && fields.iter().any(|field| field.to_lowercase().contains(&text))
+            && search.matches(fields)
     };
     let mut rows: Vec<&MemberRow> = screen.rows.iter().filter(is_wanted).collect();
+    if !filter.is_empty() {
+        rows.extend(screen.closed_tabs.iter().filter(is_wanted));
+    }
     sort_by(&mut rows, |a, b| if is_reversed { COLUMNS[sorted].1(b, a) } else { COLUMNS[sorted].1(a, b) });
     let heading = |(at, (title, ..)): (usize, &Column)| {
         let order = order.setter();
@@ -101,13 +103,10 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let states = Health::ALL.map(|health| (health.as_str(), health.as_str()));
     let options = [("", "Any status"), (ATTENTION, "needs attention")].into_iter().chain(states);
-    let (set_search, set_filter) = (search.setter(), filter.setter());
     let actions = html! {
         <>
-            { search_field("Search nodes", &search, Callback::from(move |text| set_search.set(text))) }
-            <label class="sr-only" for="live-status-filter">{ "Status" }</label>
-            <Select testid="live-status-filter" id="live-status-filter" value={(*filter).clone()} onchange={move |value| set_filter.set(value)}
-                options={options.map(|(value, label)| (value.into(), label.into())).collect::<Vec<_>>()} />
+            { search_field("Search nodes", &screen.link, &screen.on) }
+            { status_filter(screen, &options.collect::<Vec<_>>()) }
             if screen.admin_api().is_some() {
                 <Button label="Configure" testid="live-configure-open" onclick={screen.send(|| Msg::Modal(Some(Modal::Configure)))} />
             }
@@ -127,10 +126,12 @@ pub(in crate::live) fn NodesTab(ScreenProps { screen }: &ScreenProps) -> Html {
     }
 }
 
-pub(super) fn status(row: &MemberRow) -> Html {
+pub(super) fn status(screen: &Screen, row: &MemberRow) -> Html {
+    let is_in_maintenance = screen.view().queries.maintenance.iter().any(|entry| entry.node == row.id);
     html! {
         <>
-            { labelled(row.health, Fill::by_health(row), row.health.as_str()) }
+            { labelled(row.health, Fill::by_health(row, &screen.summary), row.health.as_str()) }
+            if is_in_maintenance { { cells::chip(Tone::Still, "maintenance") } }
             { row.warning.clone().map(|warning| cells::chip(Tone::Warn, warning)) }
         </>
     }
@@ -141,6 +142,13 @@ fn sync(row: &MemberRow) -> Html {
         _ if !row.health.is_up() => "–".into(),
         sync if sync < SyncStatus::Unknown => cells::chip(Tone::Warn, sync.label()),
         sync => sync.label().into(),
+    }
+}
+
+fn tags(screen: &Screen, row: &MemberRow) -> Html {
+    match screen.view().members.get(&row.id) {
+        Some(member) if !row.tags.is_empty() => cells::tags(labels::tags(&member.view.tags)),
+        _ => "–".into(),
     }
 }
 

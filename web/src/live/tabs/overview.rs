@@ -1,43 +1,68 @@
-//! The Overview tab: the headline figures, the animated graph, and everything that needs attention.
+//! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
 
 use super::incidents;
+use super::timeline::Timeline;
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
-use crate::live::model::labels::{Severity, short};
+use crate::live::model::labels::Severity;
 use crate::live::model::link::Tab;
-use crate::live::model::members::{Health, SyncStatus};
+use crate::live::model::members::{MemberRow, SyncStatus};
 use crate::live::model::services;
+use crate::live::model::zones;
 use crate::live::msg::Msg;
-use crate::live::panel::cells::{self, key_link, node_link, note, service_link, tone};
+use crate::live::panel::cells::{self, key_link, more, node_link, note, service_link, tone};
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
+use rumormill_api::causes::Group;
 use std::rc::Rc;
 use yew::prelude::*;
 
 /// Maximum number of items in each list. The other tabs list all of them.
 const ITEMS_MAX: usize = 6;
 
+/// Maximum number of open incidents, and of resolved ones.
+const OPEN_MAX: usize = 4;
+const RESOLVED_MAX: usize = 3;
+
+/// Maximum number of nodes that are drawn as a ring. More are drawn as a disc, which needs less space.
+const RING_MAX: usize = 40;
+
 pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
+    let is_broken = !screen.summary.problems.is_empty();
     html! {
         <div class="live-overview">
-            { figures(screen) }
-            <section class="panel live-overview-graph" aria-label="Cluster graph"><Graph screen={Rc::clone(screen)} view={ViewKind::Ring} /></section>
+            <div class="live-overview-main">
+                { headline(screen) }
+                <Timeline screen={Rc::clone(screen)} />
+                if is_broken { { service_list(screen) } } else { { graph(screen) } }
+                { resolved(screen) }
+            </div>
             <div class="live-overview-side">
+                { figures(screen) }
+                if is_broken { { graph(screen) } }
                 { sample_offer(screen) }
-                { open_incidents(screen) }
-                { service_list(screen) }
+                if !is_broken { { service_list(screen) } }
                 { recent_writes(screen) }
             </div>
         </div>
     }
 }
 
+fn graph(screen: &Rc<Screen>) -> Html {
+    let has_discs = zones::are_several(&screen.view()) || screen.rows.len() > RING_MAX;
+    html! {
+        <section class="panel live-overview-graph" aria-label="Cluster graph">
+            <Graph screen={Rc::clone(screen)} view={if has_discs { ViewKind::Zones } else { ViewKind::Ring }} />
+        </section>
+    }
+}
+
 fn figures(screen: &Screen) -> Html {
-    let (summary, view) = (&screen.summary, screen.view());
+    let summary = &screen.summary;
     let figure = |tab: Tab, name: &'static str, label: &'static str, value: String, tone: Tone| {
         html! {
-            <a class={classes!("panel", "live-figure", tone.class())} href={screen.link.to(tab).href()}>
+            <a class={classes!("live-figure", tone.class())} href={screen.link.to(tab).href()}>
                 <b class="num" data-testid={format!("live-figure-{name}")}>{ value }</b><span>{ label }</span>
             </a>
         }
@@ -45,12 +70,7 @@ fn figures(screen: &Screen) -> Html {
     let of = |part: usize, whole: usize| format!("{} of {}", group(part as u64), group(whole as u64));
     let good_if = |is_good: bool, otherwise| if is_good { Tone::Good } else { otherwise };
     let instances = summary.instances;
-    let worst = view.queries.incidents.open().map(|incident| incident.event().0).min();
-    let open = if view.queries.incidents.is_loaded() {
-        view.queries.incidents.open().count().to_string()
-    } else {
-        "–".into()
-    };
+    let open = summary.failure_count().to_string();
     let lags = screen.rows.iter().any(|row| row.sync < SyncStatus::Unknown);
     // A node whose state is not known yet must not look as if it were out of sync.
     let known =
@@ -60,12 +80,12 @@ fn figures(screen: &Screen) -> Html {
     let sync_tone =
         if lags { Tone::Warn } else { good_if(summary.nodes_in_sync == summary.nodes_up, Tone::Still) };
     html! {
-        <div class="live-figures">
-            { figure(Tab::Nodes, "nodes", "nodes up", of(summary.nodes_up, summary.nodes), good_if(summary.nodes_up == summary.nodes, Tone::Bad)) }
+        <div class="panel live-figures">
+            { figure(Tab::Nodes, "nodes", "nodes up", of(summary.nodes_up, summary.nodes), tone(summary.nodes_severity(), Tone::Good)) }
             { figure(Tab::Services, "instances", "instances passing", of(instances.passing, instances.total()),
-                tone(instances.severity(), good_if(instances.total() > 0, Tone::Still))) }
+                tone(summary.services_severity(), good_if(instances.total() > 0, Tone::Still))) }
             { figure(Tab::Nodes, "sync", sync_label, of(summary.nodes_in_sync, known), sync_tone) }
-            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(worst.unwrap_or(Severity::Info), Tone::Good)) }
+            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(summary.severity(&|_| true), Tone::Good)) }
         </div>
     }
 }
@@ -84,43 +104,77 @@ pub(super) fn sample_offer(screen: &Screen) -> Html {
     }
 }
 
-fn more(screen: &Screen, tab: Tab, label: &'static str) -> Html {
-    html! { <a class="live-more" href={screen.link.to(tab).href()}>{ label }</a> }
+/// Renders the open incidents and the nodes' warnings, or states that there are none.
+fn headline(screen: &Rc<Screen>) -> Html {
+    let summary = &screen.summary;
+    let hidden = summary.open().count().saturating_sub(OPEN_MAX);
+    let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
+    let severity = summary.problems.first().map(|(severity, _)| severity.as_str());
+    html! {
+        <section class="panel live-headline" data-severity={severity} aria-label="Open incidents" data-testid="live-open-incidents">
+            if severity.is_some() {
+                <h2 class="sr-only">{ "Open incidents" }</h2>
+            } else if screen.view().queries.instances.is_none() {
+                <h2>{ "Waiting for the node’s instances…" }</h2>
+            } else if !screen.view().is_current() {
+                <h2>{ "No current data" }</h2>
+            } else {
+                <h2 class="live-all-clear">{ "No failures" }</h2>
+            }
+            if severity.is_none() { { last_incident(screen) } }
+            { incidents::list(screen, &Group::is_open, OPEN_MAX, true) }
+            <ul class="live-list">{ for warnings }</ul>
+            if hidden > 0 {
+                <a class="live-more" href={screen.link.to(Tab::Events).href()}>{ counted(hidden, "more open incident", "more open incidents") }</a>
+            }
+        </section>
+    }
 }
 
-fn open_incidents(screen: &Screen) -> Html {
-    let view = screen.view();
-    let open: Vec<_> = view.queries.incidents.open().collect();
-    // A storage or sync problem has no incident, because only the affected node knows about it. Nor is a
-    // graceful leave an open incident, but it explains failing instances.
-    let warnings = screen.rows.iter().filter_map(|row| {
-        let text = row.warning.clone().or((row.sync < SyncStatus::Unknown).then(|| format!("Sync: {}", row.sync.label())));
-        let is_missed = row.health == Health::Left && row.instances.total() > 0;
-        let text = text.or(is_missed.then(|| "The node has left. Its instances are down until it returns or is forgotten.".to_owned()))?;
-        Some(html! { <li><p>{ cells::severity(Severity::Warning) }{ node_link(screen, &row.id) }</p><p>{ text }</p></li> })
-    });
-    let mut items: Vec<Html> =
-        open.iter().map(|incident| incidents::summary(screen, incident)).take(ITEMS_MAX).collect();
-    items.extend(warnings.take(ITEMS_MAX));
+fn last_incident(screen: &Screen) -> Html {
+    match screen.summary.groups.iter().filter_map(|group| group.until_us).max() {
+        Some(until_us) => {
+            note(html! { <>{ "The last incident ended at " }{ cells::time(screen, until_us) }{ "." }</> })
+        }
+        None => note("No earlier incident is recorded."),
+    }
+}
+
+/// Renders a problem that has no incident, because only the affected node knows about it.
+fn warning(screen: &Screen, row: &MemberRow) -> Option<Html> {
+    let text = match &row.warning {
+        Some(text) => text.clone(),
+        None if row.sync < SyncStatus::Unknown => format!("Not in sync ({})", row.sync.label()),
+        None if row.health.is_up() && row.fanout == Some(0) => {
+            "Fanout 0 disables failure detection".to_owned()
+        }
+        None => return None,
+    };
+    Some(html! {
+        <li class="live-incident-head">
+            <h3>{ node_link(screen, &row.id) }{ ": " }{ text }</h3>{ cells::severity(Severity::Warning) }
+        </li>
+    })
+}
+
+fn resolved(screen: &Rc<Screen>) -> Html {
+    let is_resolved = |group: &Group| !group.is_open();
     html! {
-        <Panel title="Open incidents" testid="live-open-incidents" actions={more(screen, Tab::Events, "All incidents")}>
-            if items.is_empty() {
-                { note(if view.queries.incidents.is_loaded() { "None." } else { "The node has not reported its incidents." }) }
-            } else {
-                <ul class="live-list live-incident-list">{ for items }</ul>
-            }
-            if open.len() > ITEMS_MAX { { note(format!("And {} more.", open.len() - ITEMS_MAX)) } }
-        </Panel>
+        if screen.summary.groups.iter().any(is_resolved) {
+            <Panel title="Resolved" testid="live-resolved" actions={more("All incidents", &screen.link.to(Tab::Events))}>
+                { incidents::list(screen, &is_resolved, RESOLVED_MAX, false) }
+            </Panel>
+        }
     }
 }
 
 fn service_list(screen: &Screen) -> Html {
     let view = screen.view();
     let services = services::grouped(view.instances());
-    let item = |service: &services::Service<'_>| html! { <li>{ service_link(screen, service.name) }{ cells::counts(service.counts) }</li> };
+    let item = |service: &services::Service<'_>| html! { <li>{ service_link(screen, service.name) }{ cells::counts(service.counts, service.counts.severity()) }</li> };
     html! {
         if !services.is_empty() {
-            <Panel title={counted(services.len(), "service", "services")} testid="live-overview-services" actions={more(screen, Tab::Services, "All services")}>
+            <Panel title={counted(services.len(), "service", "services")} testid="live-overview-services" actions={more("All services", &screen.link.to(Tab::Services))}>
                 <ul class="live-list live-pairs">{ for services.iter().take(ITEMS_MAX).map(item) }</ul>
             </Panel>
         }
@@ -131,12 +185,11 @@ fn recent_writes(screen: &Screen) -> Html {
     let changes = screen
         .view()
         .events
-        .newest(ITEMS_MAX / 2, &|row| row.category == crate::live::model::events::Category::Keys);
+        .newest(ITEMS_MAX, &|row| row.category == crate::live::model::events::Category::Keys);
     // The times are those of arrival, which differ from those of the writes after a restart or a partition.
-    let node = screen.view().node().map(short).unwrap_or_default();
     html! {
         if !changes.is_empty() {
-            <Panel title={format!("Last applied on {node}")} testid="live-overview-keys" actions={more(screen, Tab::Keys, "All keys")}>
+            <Panel title="Latest writes received" testid="live-overview-keys" actions={more("All keys", &screen.link.to(Tab::Keys))}>
                 <ul class="live-list live-pairs">
                     { for changes.iter().map(|row| html! { <li>{ key_link(screen, &row.subject) }<span class="muted">{ cells::time(screen, row.at_us) }</span></li> }) }
                 </ul>

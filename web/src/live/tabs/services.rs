@@ -1,37 +1,40 @@
 //! The Services tab: the services grouped by name, and the instances of one service.
 
-use super::key_list::search_field;
+use super::filters::{search_field, status_filter};
 use super::overview::sample_offer;
-use crate::format::{counted, untimed};
+use crate::format::counted;
 use crate::live::model::labels;
 use crate::live::model::link::Tab;
+use crate::live::model::search::Search;
 use crate::live::model::services::{self, Service};
-use crate::live::panel::cells::{self, node_link, note, service_link, some_of};
+use crate::live::panel::cells::{self, node_link, note, service_link, tone};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::Panel;
+use crate::ui::{Panel, Tone};
 use rumormill_api::InstanceView;
+use rumormill_api::causes::untimed;
+use rumormill_api::causes::{Group, Symptom};
 use rumormill_core::Health;
+use rumormill_core::ordered::Set;
 use yew::prelude::*;
 
 /// Maximum number of rows in a table. The search finds the others.
 const ROWS_MAX: usize = 300;
 
-/// Maximum number of nodes, and of failing instances, that are named in a service's row.
+/// Maximum number of different failures that are named in a service's row.
 const NAMED_MAX: usize = 3;
 
 #[component]
 pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html {
-    let search = use_state(String::new);
-    let (view, text, set_search) = (screen.view(), search.trim().to_lowercase(), search.setter());
+    let search = Search::new(&screen.link.search);
+    let view = screen.view();
     let is_found = |instance: &&InstanceView| {
-        let fields = [instance.name.as_str(), &instance.id, instance.node.as_str(), &instance.reason];
-        text.is_empty()
-            || fields
-                .into_iter()
-                .chain([tags(instance).as_str()])
-                .any(|field| field.to_lowercase().contains(&text))
+        let tags = tags(instance).join(" ");
+        let fields = [instance.name.as_str(), &instance.id, instance.node.as_str(), &instance.reason, &tags];
+        (screen.link.status.is_empty() || screen.link.status == state(instance)) && search.matches(fields)
     };
-    let field = |label| search_field(label, &search, Callback::from(move |text| set_search.set(text)));
+    let mut options = vec![("", "Any status")];
+    options.extend(["down", "degraded", "maintenance", "passing"].map(|state| (state, state)));
+    let field = |label| html! { <>{ search_field(label, &screen.link, &screen.on) }{ status_filter(screen, &options) }</> };
     let mut services = services::grouped(
         view.instances().iter().filter(|it| screen.link.service.as_ref().is_none_or(|name| it.name == *name)),
     );
@@ -42,7 +45,7 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
             <>
                 <header class="live-heading" data-testid="live-service-heading">
                     <a href={screen.link.to(Tab::Services).href()} data-testid="live-back">{ "Services" }</a>
-                    <h2>{ name }</h2>{ services.first().map(|service| cells::counts(service.counts)) }
+                    <h2>{ name }</h2>{ services.first().map(|service| cells::counts(service.counts, service.counts.severity())) }
                 </header>
                 <Panel title={counted(instances.len(), "instance", "instances")} testid="live-instances" actions={field("Search instances")}>
                     if !instances.is_empty() { { instance_table(screen, &instances) } }
@@ -59,7 +62,7 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
                 if view.instances().is_empty() {
                     { note("No services are registered. Add them to a node’s configuration file, or use the command rumormill service.") }
                 } else if !services.is_empty() {
-                    { cells::table("Services, the least healthy first", "live-service-table", &["Service", "Health", "Nodes", "Failing instances"], rows) }
+                    { cells::table("Services, the least healthy first", "live-service-table", &["Service", "Health", "Failing instances", "Nodes"], rows) }
                 }
                 { limit_note(services.len()) }
             </Panel>
@@ -68,29 +71,33 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
 }
 
 fn service_row(screen: &Screen, service: &Service<'_>) -> Html {
-    let mut nodes: Vec<_> = service.instances.iter().map(|instance| &instance.node).collect();
-    rumormill_core::sort::sort_by(&mut nodes, |a, b| crate::format::natural_order(a.as_str(), b.as_str()));
-    nodes.dedup();
-    let failing: Vec<_> = service.instances.iter().filter(|instance| instance.health != Health::Up).collect();
-    // Instances that fail on one node for the same reason share a line.
-    let groups = || failing.chunk_by(|a, b| a.node == b.node && a.reason == b.reason);
+    let nodes: Set<_> = service.instances.iter().map(|instance| &instance.node).collect();
+    let mut failing = service.instances.clone();
+    failing.retain(|instance| instance.health != Health::Up);
+    rumormill_core::sort::sort_by(&mut failing, |a, b| untimed(&a.reason).cmp(untimed(&b.reason)));
+    // Instances that fail for the same reason share a line.
+    let groups = || failing.chunk_by(|a, b| state(a) == state(b) && untimed(&a.reason) == untimed(&b.reason));
     let unnamed: usize = groups().skip(NAMED_MAX).map(<[_]>::len).sum();
-    let failure = |group: &[&&InstanceView]| {
-        let (instance, count) =
-            (group[0], (group.len() > 1).then(|| format!(" ({} instances)", group.len())));
-        let why =
-            if instance.reason.is_empty() { instance.health.as_str() } else { untimed(&instance.reason) };
-        html! { <p>{ node_link(screen, &instance.node) }{ count }{ ": " }{ why }</p> }
+    let failure = |group: &[&InstanceView]| {
+        let first = group[0];
+        let is_one_node = group.iter().all(|instance| instance.node == first.node);
+        html! {
+            <p>
+                { format!("{} {}{}", group.len(), if first.maintenance.is_some() { "in " } else { "" }, state(first)) }
+                if is_one_node { { " on " }{ node_link(screen, &first.node) } }
+                if !first.reason.is_empty() { { ": " }{ untimed(&first.reason) } }
+            </p>
+        }
     };
     html! {
         <tr key={service.name} data-testid="live-service-row" data-service={service.name.to_owned()}>
             <td class="live-event">{ service_link(screen, service.name) }</td>
-            <td>{ cells::counts(service.counts) }</td>
-            <td>{ some_of(nodes.iter().map(|node| node_link(screen, node)), 2 * NAMED_MAX) }</td>
+            <td>{ cells::counts(service.counts, service.counts.severity()) }</td>
             <td class="live-detail">
                 { for groups().take(NAMED_MAX).map(failure) }
                 { (unnamed > 0).then(|| format!("and {unnamed} more")) }
             </td>
+            <td class="muted live-event">{ counted(nodes.len(), "node", "nodes") }</td>
         </tr>
     }
 }
@@ -101,18 +108,27 @@ pub(super) fn instance_table(screen: &Screen, instances: &[&InstanceView]) -> Ht
             if host.contains(':') && !host.starts_with('[') { format!("[{host}]") } else { host.to_owned() }
         });
         let port = instance.port.map(|port| format!(":{port}"));
+        let incident = incident_of(screen, instance);
+        let tone = match incident {
+            _ if instance.health == Health::Up => Tone::Good,
+            Some((group, _)) => tone(group.severity, Tone::Still),
+            None => Tone::Warn,
+        };
+        let since =
+            incident.and_then(|(_, symptom)| symptom.since_us).map(|since_us| cells::time(screen, since_us));
         html! {
             <tr key={format!("{} {}", instance.node, instance.id)} data-testid="live-instance">
                 <td class="live-event">{ service_link(screen, &instance.name) }{ (instance.id != instance.name).then(|| format!(" ({})", instance.id)) }</td>
-                <td>{ cells::instance_health(instance.health) }</td>
+                <td>{ cells::chip(tone, state(instance)) }</td>
+                <td>{ since }</td>
                 <td>{ node_link(screen, &instance.node) }</td>
                 <td class="mono">{ host }{ port }</td>
-                <td>{ tags(instance) }</td>
-                <td class="live-detail">{ &instance.reason }</td>
+                <td>{ cells::tags(tags(instance)) }</td>
+                <td class="live-detail">{ untimed(&instance.reason) }</td>
             </tr>
         }
     };
-    let columns = ["Instance", "Health", "Node", "Address", "Tags", "Check output"];
+    let columns = ["Instance", "Health", "Since", "Node", "Address", "Tags", "Check output"];
     html! {
         <>
             { cells::table("Instances, the failing ones first", "live-instance-table", &columns, instances.iter().take(ROWS_MAX).map(row).collect()) }
@@ -122,9 +138,30 @@ pub(super) fn instance_table(screen: &Screen, instances: &[&InstanceView]) -> Ht
 }
 
 /// Formats an instance's labels and tags.
-fn tags(instance: &InstanceView) -> String {
-    let tags = Some(labels::tags(&instance.tags)).filter(|tags| !tags.is_empty());
-    instance.labels.iter().flatten().cloned().chain(tags).collect::<Vec<_>>().join(", ")
+fn tags(instance: &InstanceView) -> Vec<String> {
+    instance.labels.iter().flatten().cloned().chain(labels::tags(&instance.tags)).collect()
+}
+
+fn state(instance: &InstanceView) -> &'static str {
+    match instance.health {
+        _ if instance.maintenance.is_some() => "maintenance",
+        Health::Up => "passing",
+        health => health.as_str(),
+    }
+}
+
+/// Returns the open incident that explains why an instance is not passing: its own, or else that of its node.
+fn incident_of<'a>(screen: &'a Screen, instance: &InstanceView) -> Option<(&'a Group, &'a Symptom)> {
+    if instance.health == Health::Up {
+        return None;
+    }
+    let find = |id: Option<&String>| {
+        screen.summary.open().find_map(|group| {
+            let mut on_node = group.symptoms.iter().filter(|symptom| symptom.node == instance.node);
+            Some((group, on_node.find(|symptom| symptom.instance.as_ref() == id)?))
+        })
+    };
+    find(Some(&instance.id)).or_else(|| find(None))
 }
 
 fn limit_note(count: usize) -> Html {

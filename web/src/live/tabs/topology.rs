@@ -2,7 +2,10 @@
 
 use super::matrix::matrix;
 use crate::draw::views::ViewKind;
-use crate::live::graph::{canvas::Graph, input::tree_of_strategy};
+use crate::live::graph::{
+    canvas::Graph,
+    input::{MESH_MAX, tree_of_strategy},
+};
 use crate::live::model::link::Link;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::key_link;
@@ -41,6 +44,9 @@ fn caption(screen: &Screen, kind: ViewKind) -> Html {
         html! { <>{ " " }{ key_link(screen, &replicas.key) }{ format!(": {}. ", replicas.summary(&view)) }<a href={by_health.href()}>{ "Show health" }</a></> }
     });
     let text: Html = match (kind, &view.queries.propagation) {
+        (ViewKind::Ring, _) if screen.rows.len() > MESH_MAX => {
+            "Point at a node to see its connections.".into()
+        }
         (ViewKind::Ring, _) => {
             let responding = view.queryable().filter(|it| {
                 it.is_self || view.queries.reports.get(&it.id).is_some_and(|it| it.error.is_none())

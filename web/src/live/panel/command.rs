@@ -1,0 +1,28 @@
+//! A shell command with a button that copies it.
+
+use crate::browser::files;
+use crate::ui::{Button, ButtonKind};
+use yew::prelude::*;
+
+#[derive(Clone, Debug, PartialEq, Properties)]
+pub(in crate::live) struct ShellCommandProps {
+    pub text: AttrValue,
+    pub testid: AttrValue,
+}
+
+#[component]
+pub(in crate::live) fn ShellCommand(ShellCommandProps { text, testid }: &ShellCommandProps) -> Html {
+    let label = use_state(|| "Copy");
+    let set_label = label.setter();
+    let command = text.clone();
+    let onclick = Callback::from(move |()| {
+        let set_label = set_label.clone();
+        files::copy(&command, move |is_done| set_label.set(if is_done { "Copied" } else { "Copy failed" }));
+    });
+    html! {
+        <div class="command">
+            <code data-testid={testid}>{ text }</code>
+            <Button label={*label} kind={ButtonKind::Quiet} testid={format!("{testid}-copy")} {onclick} />
+        </div>
+    }
+}

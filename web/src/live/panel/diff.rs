@@ -1,0 +1,82 @@
+//! Renders the differences between two values, line by line.
+
+use crate::format::counted;
+use crate::live::model::diff::{self, Edit};
+use crate::live::model::values::{as_text, document, escape_direction};
+use rumormill_api::exact::Json;
+use rumormill_api::history::VersionView;
+use yew::prelude::*;
+
+/// Maximum number of rendered lines.
+const LINES_MAX: usize = 1_000;
+
+/// Number of unchanged lines that are shown on each side of a change.
+const CONTEXT: usize = 2;
+
+/// A value of `None` is absent or deleted.
+#[derive(Clone, Debug, PartialEq, Properties)]
+pub(in crate::live) struct DiffProps {
+    pub old: Option<Json>,
+    pub new: Option<Json>,
+    #[prop_or("live-diff")]
+    pub testid: &'static str,
+}
+
+/// Renders the differences between two versions of a key.
+pub(in crate::live) fn between(old: Option<&VersionView>, new: Option<&VersionView>) -> Html {
+    let value = |version: Option<&VersionView>| version?.value.clone();
+    html! {
+        <>
+            if old.is_some_and(|old| old.binary) { <p class="muted">{ "The old value is binary." }</p> }
+            if new.is_some_and(|new| new.binary) { <p class="muted">{ "The new value is binary." }</p> }
+            <Diff old={value(old)} new={value(new)} />
+        </>
+    }
+}
+
+#[component]
+pub(in crate::live) fn Diff(DiffProps { old, new, testid }: &DiffProps) -> Html {
+    let type_change = match [old, new].map(|value| value.as_ref().map(as_text)) {
+        [Some(Some(_)), Some(None)] => Some("The type changes from a string to JSON."),
+        [Some(None), Some(Some(_))] => Some("The type changes from JSON to a string."),
+        _ => None,
+    };
+    let [old, new] = [old, new].map(|value| value.as_ref().map(document));
+    let lines = diff::lines(old.as_deref(), new.as_deref());
+    let mut rows = Vec::new();
+    let mut old_number = 0_usize;
+    let mut new_number = 0_usize;
+    let mut skipped = 0;
+    let gap = |count| html! { <i>{ counted(count, "unchanged line", "unchanged lines") }</i> };
+    for (index, &(edit, text)) in lines.iter().enumerate() {
+        old_number += usize::from(edit != Edit::Added);
+        new_number += usize::from(edit != Edit::Removed);
+        let nearby = &lines[index.saturating_sub(CONTEXT)..lines.len().min(index + CONTEXT + 1)];
+        if nearby.iter().all(|(edit, _)| *edit == Edit::Kept) {
+            skipped += 1;
+            continue;
+        }
+        if skipped > 0 {
+            rows.push(gap(std::mem::take(&mut skipped)));
+        }
+        if rows.len() >= LINES_MAX {
+            rows.push(html! { <i>{ format!("{} more lines are not shown", lines.len() - index) }</i> });
+            break;
+        }
+        let (tag, sign, number) = match edit {
+            Edit::Kept => ("span", "  ", new_number),
+            Edit::Removed => ("del", "- ", old_number),
+            Edit::Added => ("ins", "+ ", new_number),
+        };
+        rows.push(html! { <@{tag} data-line={number.to_string()}>{ sign }{ escape_direction(text) }</@> });
+    }
+    if skipped > 0 {
+        rows.push(gap(skipped));
+    }
+    html! {
+        <div class="live-diff mono" data-testid={*testid} tabindex="0" role="group" aria-label="Differences">
+            if let Some(text) = type_change { <i>{ text }</i> }
+            { for rows }
+        </div>
+    }
+}

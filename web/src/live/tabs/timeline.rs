@@ -1,0 +1,100 @@
+//! The strip that marks the incidents and the key changes of the last hour.
+
+use super::changes::use_changes;
+use crate::format::{counted, when};
+use crate::live::model::link::Tab;
+use crate::live::msg::Msg;
+use crate::live::panel::cells::more;
+use crate::live::screen::{Screen, ScreenProps};
+use crate::ui::Panel;
+use rumormill_api::causes::Group;
+use rumormill_api::history::ChangeList;
+use std::ops::Range;
+use yew::prelude::*;
+
+const MINUTE_US: u64 = 60_000_000;
+const MINUTES: u64 = 60;
+
+/// One minute of one lane.
+struct Cell {
+    /// Selects the colour.
+    kind: &'static str,
+    text: String,
+}
+
+#[component]
+pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
+    let list = use_changes(screen, "", None);
+    let list = list.as_deref().and_then(|list| list.as_ref().ok()).filter(|list| list.enabled);
+    let start_us = (screen.now_us / MINUTE_US + 1).saturating_sub(MINUTES) * MINUTE_US;
+    // The generation of a native node is its start time in milliseconds.
+    let oldest_ms = screen.view().queryable().map(|member| member.generation.0).min();
+    let recorded_us = match oldest_ms {
+        Some(oldest_ms) if screen.view().queries.incidents.is_loaded() => oldest_ms.saturating_mul(1_000),
+        _ => u64::MAX,
+    };
+    html! {
+        <Panel title="Last hour" testid="live-timeline" actions={more("All events", &screen.link.to(Tab::Events))}>
+            <div class="live-timeline">
+                { lane(screen, "Incidents", start_us, &|period| incidents(&screen.summary.groups, recorded_us, period)) }
+                { list.map(|list| lane(screen, "Key changes", start_us, &|period| changes(list, period))) }
+                <p class="live-axis num">
+                    { for [0, 20, 40].map(|minutes| html! { <span>{ clock(start_us + minutes * MINUTE_US) }</span> }) }
+                    <span>{ "now" }</span>
+                </p>
+            </div>
+        </Panel>
+    }
+}
+
+/// Renders a lane. A click opens the changes up to the end of a minute; the Events tab offers the same by keyboard.
+fn lane(screen: &Screen, name: &'static str, start_us: u64, cell: &dyn Fn(Range<u64>) -> Cell) -> Html {
+    let mut cells = Vec::new();
+    let mut marked = 0;
+    for since_us in (0..MINUTES).map(|minute| start_us + minute * MINUTE_US) {
+        let Cell { kind, text } = cell(since_us..since_us + MINUTE_US);
+        marked += usize::from(!matches!(kind, "unknown" | "none" | "healthy"));
+        let link = screen.link.to_changes_before(since_us + MINUTE_US);
+        let onclick = screen.send::<MouseEvent>(move || Msg::Open(link.clone()));
+        cells.push(
+            html! { <span data-kind={kind} title={format!("{}: {text}", clock(since_us))} {onclick} /> },
+        );
+    }
+    let label = format!("{name} in {marked} of the last {MINUTES} minutes");
+    html! { <><span>{ name }</span><div class="live-lane" role="img" aria-label={label}>{ for cells }</div></> }
+}
+
+fn incidents(groups: &[Group], recorded_us: u64, period: Range<u64>) -> Cell {
+    let overlaps = |group: &&Group| {
+        group.since_us.is_some_and(|since_us| since_us < period.end)
+            && group.until_us.is_none_or(|until_us| until_us >= period.start)
+    };
+    let is_undated =
+        |group: &Group| group.needs_attention() && (group.since_us.is_none() || group.began_earlier);
+    match groups.iter().find(overlaps) {
+        Some(worst) => Cell { kind: worst.severity.as_str(), text: worst.title.clone() },
+        None if period.end <= recorded_us || groups.iter().any(is_undated) => {
+            Cell { kind: "unknown", text: "not recorded".to_owned() }
+        }
+        None => Cell { kind: "healthy", text: "no recorded incident".to_owned() },
+    }
+}
+
+fn changes(list: &ChangeList, period: Range<u64>) -> Cell {
+    let count = list.changes.iter().filter(|change| period.contains(&change.at_us)).count();
+    let is_cut_off = Some(period.start) < list.next_before_us;
+    let kind = match count {
+        0 if is_cut_off => return Cell { kind: "unknown", text: "not loaded".to_owned() },
+        0 if period.end <= list.since_us => return Cell { kind: "unknown", text: "not recorded".to_owned() },
+        0 => "none",
+        1..10 => "few",
+        _ => "many",
+    };
+    let bound = if is_cut_off { "at least " } else { "" };
+    Cell { kind, text: format!("{bound}{}", counted(count, "change", "changes")) }
+}
+
+/// Formats the hour and the minute.
+fn clock(at_us: u64) -> String {
+    when(at_us, at_us)[.."00:00".len()].to_owned()
+}
