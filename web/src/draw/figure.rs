@@ -181,7 +181,7 @@ mod tests {
         let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
         let zones = Zones { titles: vec![Default::default()], of_nodes: vec![0; 5], outliers: vec![] };
         let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
-        for view_kind in ViewKind::all().filter(|it| it.has_positions()) {
+        for view_kind in ViewKind::all().filter(|kind| kind.has_positions()) {
             assert_eq!(
                 Figure::new(view_kind, cluster.clone(), (900.0, 500.0)).names.len(),
                 5,

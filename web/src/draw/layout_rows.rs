@@ -115,7 +115,8 @@ fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     let mut reached_from = vec![None; parents.len()];
     for start in 0..parents.len() {
         let mut node = start;
-        while let Some(parent) = parents[node].map(|it| it as usize).filter(|it| *it != node) {
+        while let Some(parent) = parents[node].map(|parent| parent as usize).filter(|parent| *parent != node)
+        {
             if reached_from[node].is_some() {
                 break;
             }
@@ -298,7 +299,7 @@ mod tests {
     fn nodes_without_parent_are_at_bottom() {
         // Test every way to assign parents to four nodes. The fifth node never has a parent.
         for choice in 0..6_u32.pow(4) {
-            let parent = |node: u32| Some(choice / 6_u32.pow(node) % 6).filter(|it| *it < 5);
+            let parent = |node: u32| Some(choice / 6_u32.pow(node) % 6).filter(|parent| *parent < 5);
             let parents: Vec<Option<u32>> = (0..4).map(parent).chain([None]).collect();
             let nodes = Layout::by_parents(&parents, 400.0, 400.0).nodes;
             let is_above: Vec<bool> = nodes.iter().map(|place| place.y < nodes[4].y).collect();

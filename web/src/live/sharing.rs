@@ -49,8 +49,9 @@ impl Live {
     pub(super) fn collect_recording(&mut self, is_export: bool) {
         let mut members = self.queryable();
         let view = self.session.model.borrow();
-        let rank =
-            |id| (Some(&id) != view.node(), view.queries.incidents.all.iter().all(|it| it.view.node != id));
+        let rank = |id| {
+            (Some(&id) != view.node(), view.queries.incidents.all.iter().all(|record| record.view.node != id))
+        };
         rumormill_core::sort::sort_by(&mut members, |a, b| rank(a.clone()).cmp(&rank(b.clone())));
         members.truncate(RECORDED_MAX);
         drop(view);

@@ -85,7 +85,7 @@ mod tests {
             next.map(|id| id.as_str().to_owned())
         };
         let tried = [10_000, 12_999, 13_000, 15_000, 16_000, 19_000, 22_000].map(&mut at);
-        assert_eq!(tried.map(|it| it.unwrap_or_default()), ["", "", "b", "", "c", "", "a"]);
+        assert_eq!(tried.map(|name| name.unwrap_or_default()), ["", "", "b", "", "c", "", "a"]);
         assert_eq!(failover.on_message(&members[2]).as_ref(), Some(&members[0]), "c replaces a");
         assert_eq!(failover.on_message(&members[2]), None, "the failover is reported only once");
     }

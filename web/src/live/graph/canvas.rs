@@ -213,7 +213,7 @@ fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {
     if kind != ViewKind::Propagation {
         return row.replica.map_or_else(|| Fill::by_health(row, &screen.summary), Fill::from);
     }
-    Fill::Data(match view.queries.propagation.as_ref().and_then(|it| it.responses.get(&row.id)) {
+    Fill::Data(match view.queries.propagation.as_ref().and_then(|write| write.responses.get(&row.id)) {
         Some(Ok(arrival)) => arrival.is_some().into(),
         _ => WriteState::Unknown,
     })

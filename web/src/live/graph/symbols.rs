@@ -55,8 +55,12 @@ pub(super) fn members(members: &[(Point, Health, Fill)], radius: f32) -> Vec<Lay
         let write = if let Fill::Data(state) = fill { state } else { WriteState::Lacks };
         Node { at, state: State::from(health), write }
     };
-    let with =
-        |wanted| members.iter().filter(move |it| (it.1, it.2) == (Health::Alive, wanted)).map(|it| it.0);
+    let with = |wanted| {
+        members
+            .iter()
+            .filter(move |(_, health, fill)| (*health, *fill) == (Health::Alive, wanted))
+            .map(|(at, ..)| *at)
+    };
     let stroke = |at: Point, from: f32, to: f32| {
         (Point::new(at.x, at.y + from * radius), Point::new(at.x, at.y + to * radius))
     };

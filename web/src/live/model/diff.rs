@@ -70,7 +70,11 @@ mod tests {
         });
         let diff = lines(Some(&old), Some(&new));
         let without = |edit| {
-            diff.iter().filter(|(it, _)| *it != edit).map(|(_, line)| *line).collect::<Vec<_>>().join("\n")
+            diff.iter()
+                .filter(|(other, _)| *other != edit)
+                .map(|(_, line)| *line)
+                .collect::<Vec<_>>()
+                .join("\n")
         };
         assert_eq!((without(Edit::Added), without(Edit::Removed)), (old.clone(), new.clone()));
     }

@@ -78,8 +78,9 @@ fn records() -> Vec<IncidentView> {
             records.extend(["", "alive", "restarted"].map(|then| member("c", state, span, then)));
         }
     }
-    let next_generation = |it: &IncidentView| IncidentView { generation: Generation(2), ..it.clone() };
-    let others = records.iter().flat_map(|it| [late(it.clone()), next_generation(it)]);
+    let next_generation =
+        |record: &IncidentView| IncidentView { generation: Generation(2), ..record.clone() };
+    let others = records.iter().flat_map(|record| [late(record.clone()), next_generation(record)]);
     others.chain(records.clone()).collect()
 }
 
@@ -88,18 +89,20 @@ fn any_two_records_are_shown_unchanged_without_loss_or_duplication() {
     let records = records();
     for pair @ [ours, theirs] in records.iter().flat_map(|a| records.iter().map(move |b| [a, b])) {
         let log = combined(&pair.map(std::slice::from_ref));
-        let shown: Vec<&IncidentView> = log.all.iter().map(|it| &it.view).collect();
+        let shown: Vec<&IncidentView> = log.all.iter().map(|record| &record.view).collect();
         for incident in &log.all {
             assert_eq!(&incident.view, pair[usize::from(incident.witness == id("b"))], "{pair:?}");
         }
-        let lasting: Vec<_> = shown.iter().filter(|it| it.then.is_none()).map(|it| &it.state).collect();
+        let lasting: Vec<_> =
+            shown.iter().filter(|record| record.then.is_none()).map(|record| &record.state).collect();
         assert_eq!(lasting, Vec::from_iter(ours.then.is_none().then_some(&ours.state)), "{pair:?}");
         let is_same_subject = (ours.generation, &ours.service) == (theirs.generation, &theirs.service);
-        let is_one_end = pair.iter().all(|it| it.then.as_deref() == Some("restarted"))
+        let is_one_end = pair.iter().all(|record| record.then.as_deref() == Some("restarted"))
             && ((ours.state == "left") == (theirs.state == "left") || pair.into_iter().any(is_instant));
-        for over in pair.into_iter().filter(|it| it.service.is_none() && it.state != "suspect") {
+        for over in pair.into_iter().filter(|record| record.service.is_none() && record.state != "suspect") {
             let latest_us = over.until_us.map_or(u64::MAX, |until_us| until_us + 5_000_000);
-            let ends_in_time = |it: &&IncidentView| it.until_us.is_some_and(|until_us| until_us <= latest_us);
+            let ends_in_time =
+                |record: &&IncidentView| record.until_us.is_some_and(|until_us| until_us <= latest_us);
             assert!(
                 over.then.is_none() || shown.iter().any(ends_in_time),
                 "the displayed incident ends too late: {pair:?}"
@@ -111,7 +114,8 @@ fn any_two_records_are_shown_unchanged_without_loss_or_duplication() {
         if ours == theirs || (is_same_subject && is_one_end) {
             // A graceful leave that was noticed late may be shown too, because it adds information to
             // the restart.
-            let is_late_leave = |it: &&IncidentView| it.state == "left" && it.until_us > Some(55_000_000);
+            let is_late_leave =
+                |record: &&IncidentView| record.state == "left" && record.until_us > Some(55_000_000);
             assert!(
                 shown.len() == 1 || shown.iter().any(is_late_leave),
                 "the incident is duplicated: {pair:?}"

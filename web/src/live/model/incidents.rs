@@ -17,18 +17,21 @@ const FIRST_CHECK_US: u64 = 1_000_000;
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
 pub fn distinct<'a>(all: impl Iterator<Item = &'a Record>, own: &[Record]) -> Vec<&'a Record> {
     // An incident counts as ongoing only if the connected node also reports it as ongoing.
-    let is_confirmed = |it: &IncidentView| {
+    let is_confirmed = |record: &IncidentView| {
         own.iter().any(|Record { view, .. }| {
-            is_ongoing(view) && is_same_subject(view, it) && view.state == it.state
+            is_ongoing(view) && is_same_subject(view, record) && view.state == record.state
         })
     };
     let mut kept: Vec<&Record> = Vec::new();
-    for new in all.filter(|it| !is_start(&it.view) && (!is_ongoing(&it.view) || is_confirmed(&it.view))) {
+    for new in all
+        .filter(|record| !is_start(&record.view) && (!is_ongoing(&record.view) || is_confirmed(&record.view)))
+    {
         // Two records from the same witness are separate incidents, unless they start at the same time and
         // are thus duplicates.
-        let is_rival = |it: &Record| it.witness != new.witness || it.view.since_us == new.view.since_us;
-        if !kept.iter().any(|it| is_rival(it) && covers(&it.view, &new.view)) {
-            kept.retain(|it| !(is_rival(it) && covers(&new.view, &it.view)));
+        let is_rival =
+            |record: &Record| record.witness != new.witness || record.view.since_us == new.view.since_us;
+        if !kept.iter().any(|record| is_rival(record) && covers(&record.view, &new.view)) {
+            kept.retain(|record| !(is_rival(record) && covers(&new.view, &record.view)));
             kept.push(new);
         }
     }
@@ -74,10 +77,10 @@ fn is_same_subject(a: &IncidentView, b: &IncidentView) -> bool {
 
 /// Returns `true` if the incident only reflects that a service is down between its node's start and its first
 /// health check.
-fn is_start(it: &IncidentView) -> bool {
-    it.service.is_some()
-        && it.began_earlier
-        && it.until_us.is_some_and(|us| us < it.since_us + FIRST_CHECK_US)
+fn is_start(record: &IncidentView) -> bool {
+    record.service.is_some()
+        && record.began_earlier
+        && record.until_us.is_some_and(|us| us < record.since_us + FIRST_CHECK_US)
 }
 
 fn ends(incident: &IncidentView, then: &str) -> bool {

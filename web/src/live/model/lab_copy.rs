@@ -147,12 +147,15 @@ fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<O
         }
         Kind::Set => parts(value)
             .iter()
-            .map(|it| Operation::Add { node, key: key.clone(), element: text(it) })
+            .map(|part| Operation::Add { node, key: key.clone(), element: text(part) })
             .collect(),
         // Recreate conflicting values by writing each one concurrently on a different node.
         Kind::MultiValue => {
-            let put =
-                |(node, it): (&u32, Json)| Operation::Put { node: *node, key: key.clone(), value: text(&it) };
+            let put = |(node, part): (&u32, Json)| Operation::Put {
+                node: *node,
+                key: key.clone(),
+                value: text(&part),
+            };
             let values = Some(parts(value)).filter(|values| values.len() <= nodes.up.len());
             nodes.up.iter().zip(values.unwrap_or_default()).map(put).collect()
         }

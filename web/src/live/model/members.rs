@@ -201,7 +201,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
     let health = Health::of(own.map_or(seen.status, |own| own.status), unanswered_ms);
     let report = view.queries.reports.get(&seen.id);
     let details =
-        report.and_then(|report| report.details.as_ref()).filter(|it| it.generation == seen.generation);
+        report.and_then(|report| report.details.as_ref()).filter(|known| known.generation == seen.generation);
     let running = details.filter(|_| health.is_up());
     let queried = running.zip(report).map(|(Details { store, .. }, report)| StoreSample {
         at_us: clock_us.saturating_sub(now_ms.saturating_sub(report.at_ms) * 1_000),
@@ -233,11 +233,15 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         report_age_ms: seen.report.as_ref().map(|report| clock_us.saturating_sub(report.at_us) / 1_000),
         replica: view.queries.replicas.as_ref().map(|replicas| replicas.of(view, seen)),
         instances,
-        version: own.map(|own| &own.version).or(details.map(|it| &it.version)).cloned().unwrap_or_default(),
+        version: own
+            .map(|own| &own.version)
+            .or(details.map(|known| &known.version))
+            .cloned()
+            .unwrap_or_default(),
         uptime_ms: own
             .map(|own| own.uptime_ms)
             .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
-        fanout: own.map(|own| own.tuning.fanout).or(running.map(|it| it.tuning.fanout)),
+        fanout: own.map(|own| own.tuning.fanout).or(running.map(|known| known.tuning.fanout)),
         zone: zone(seen, view).to_owned(),
         tags: labels::tags(&seen.tags).join(", "),
         warning: running.and_then(warning),
@@ -269,8 +273,11 @@ fn sync_status(member: &MemberView, queried: Option<StoreSample<'_>>, view: &Vie
     }
     // A node hides its hash from a scoped token.
     let own = view.status.as_ref().map(|status| &status.store).filter(|store| !store.hash.is_empty());
-    let reported =
-        member.report.as_ref().map(|it| StoreSample { at_us: it.at_us, writes: it.version, hash: &it.store });
+    let reported = member.report.as_ref().map(|report| StoreSample {
+        at_us: report.at_us,
+        writes: report.version,
+        hash: &report.store,
+    });
     let sample = queried.into_iter().chain(reported).max_by_key(|sample| sample.at_us);
     let (Some(sample), Some(own)) = (sample, own) else { return SyncStatus::Unknown };
     let settled = view.writes_at(sample.at_us.saturating_sub(REPLICATION_US));

@@ -196,7 +196,7 @@ impl Queries {
         // Updates do not report purged members, but the node's member list reveals them.
         due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
         let is_awaited = |id: &NodeId| {
-            demand.propagation && self.propagation.as_ref().is_some_and(|it| it.is_due(id, now_ms))
+            demand.propagation && self.propagation.as_ref().is_some_and(|current| current.is_due(id, now_ms))
         };
         let ids = || members.iter().map(|member| member.id.clone());
         due.extend(ids().filter(is_awaited).map(|id| (Query::Arrival(id), sweep_ms.max(FAST_MS))));
@@ -231,8 +231,8 @@ impl Queries {
         }
         let change = cluster.events.latest_change(demand.key);
         let (write, tracked) = (change.and_then(|row| row.write.as_ref()), self.propagation.as_ref());
-        let is_held = !is_other_key && tracked.is_some_and(|it| now_ms < it.since_ms + hold_ms);
-        if !is_held && write != tracked.map(|it| &it.write) {
+        let is_held = !is_other_key && tracked.is_some_and(|current| now_ms < current.since_ms + hold_ms);
+        if !is_held && write != tracked.map(|current| &current.write) {
             self.propagation = change.zip(write).map(|(row, write)| {
                 let is_recent = cluster.clock_us < row.at_us + ANIMATED_FOR_US;
                 Propagation::new(row.subject.clone(), write.clone(), is_recent, now_ms)
@@ -292,9 +292,8 @@ impl Queries {
             Query::Config => self.config = parse(value).ok(),
             Query::ZoneTag => self.zone_tag = parse(value).ok().or(self.zone_tag.take()),
             Query::Events(_) => events.add_records(parse(value).unwrap_or_default(), has_facts),
-            Query::Facts(_) => {
-                events.add_facts(&parse::<WithFacts>(value).map(|it| it.facts.records).unwrap_or_default())
-            }
+            Query::Facts(_) => events
+                .add_facts(&parse::<WithFacts>(value).map(|reply| reply.facts.records).unwrap_or_default()),
             Query::Received(writer) => {
                 if let Ok(SeenView { writes }) = parse(value) {
                     self.lost_writes.on_received(&writer, writes, now_ms);

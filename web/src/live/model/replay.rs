@@ -241,7 +241,7 @@ mod tests {
             ("n3", 2_400, Some(100))
         );
         let events: Vec<(u64, TraceEvent)> =
-            read(&lines).into_iter().map(|it| (it.at.as_micros(), it.event)).collect();
+            read(&lines).into_iter().map(|record| (record.at.as_micros(), record.event)).collect();
         let first = |event| (1_000, TraceEvent::Node(event));
         let believed =
             |of: &str, status| Event::Member { id: id(of), incarnation: Incarnation(1), status, was: None };

@@ -107,9 +107,10 @@ mod tests {
             instance("n1", "zoo", Health::Down),
         ];
         let services = grouped(&instances);
-        let summary: Vec<_> = services.iter().map(|it| format!("{}: {}", it.name, it.counts)).collect();
+        let summary: Vec<_> =
+            services.iter().map(|service| format!("{}: {}", service.name, service.counts)).collect();
         assert_eq!(summary, ["zoo: 0 of 1 passing", "shop: 2 of 3 passing", "api: 1 of 1 passing"]);
-        assert!(services[1].instances.iter().map(|it| it.node.as_str()).eq(["n3", "n2", "n10"]));
+        assert!(services[1].instances.iter().map(|instance| instance.node.as_str()).eq(["n3", "n2", "n10"]));
     }
 
     #[test]

@@ -163,8 +163,9 @@ impl View {
 
     /// Returns the members that can be expected to respond to queries, including the connected node.
     pub fn queryable(&self) -> impl Iterator<Item = &MemberView> {
-        self.members().filter(|it| {
-            it.is_self || (matches!(it.status, Status::Alive | Status::Joining) && it.address.is_some())
+        self.members().filter(|member| {
+            member.is_self
+                || (matches!(member.status, Status::Alive | Status::Joining) && member.address.is_some())
         })
     }
 
@@ -227,7 +228,7 @@ impl View {
     fn begin(&mut self, status: &StatusView, at_us: u64, now_ms: u64) {
         let before = self.status.as_deref().filter(|before| before.cluster == status.cluster);
         let (is_same_cluster, is_same_node) =
-            (before.is_some(), before.is_some_and(|it| it.node == status.node));
+            (before.is_some(), before.is_some_and(|before| before.node == status.node));
         if !is_same_node || before.is_some_and(|before| before.generation != status.generation) {
             let mut queries = std::mem::take(&mut self.queries);
             queries.lost_writes.on_switch(|key| self.entries_of(key).next().cloned());

@@ -30,7 +30,8 @@ pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
     let trips = view.node().map(|own| round_trips(view.events.messages(), own)).unwrap_or_default();
     let title = |name: &&str| {
         let count = nodes(rows.iter().filter(|row| row.zone == *name).count() as u32);
-        let there: Vec<_> = view.queryable().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
+        let there: Vec<_> =
+            view.queryable().filter(|member| zone(member, view) == *name).map(|member| &member.id).collect();
         let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
         let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());
         let name = if name.is_empty() { "no zone" } else { name };

@@ -64,7 +64,7 @@ pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Ht
             .entries
             .values()
             .filter(is_found)
-            .map(|it| Line { path: &it.key, name: &it.key, depth: 0, item: Item::Entry(it) })
+            .map(|entry| Line { path: &entry.key, name: &entry.key, depth: 0, item: Item::Entry(entry) })
             .collect(),
     };
     let line = |line: &Line<'_>| {

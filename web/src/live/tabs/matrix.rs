@@ -46,7 +46,10 @@ pub(super) fn matrix(screen: &Screen) -> Html {
         }
     };
     let is_listed = |health: &Health| {
-        reports.iter().flat_map(|(_, it)| it.statuses.values()).any(|it| Health::of(*it, None) == *health)
+        reports
+            .iter()
+            .flat_map(|(_, report)| report.statuses.values())
+            .any(|status| Health::of(*status, None) == *health)
     };
     html! {
         <div class="live-matrix" tabindex="0" role="group" aria-label="Membership matrix">

@@ -28,8 +28,10 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
         return html! { <><p class="live-heading">{ back }</p>{ note(format!("The cluster has no node named {name}.")) }</> };
     };
     let instances: Vec<_> = view.instances().iter().filter(|instance| instance.node == row.id).collect();
-    let mut instances: Vec<_> =
-        crate::live::model::services::grouped(instances).into_iter().flat_map(|it| it.instances).collect();
+    let mut instances: Vec<_> = crate::live::model::services::grouped(instances)
+        .into_iter()
+        .flat_map(|service| service.instances)
+        .collect();
     rumormill_core::sort::sort_by(&mut instances, |a, b| {
         (a.health == rumormill_core::Health::Up).cmp(&(b.health == rumormill_core::Health::Up))
     });
@@ -55,7 +57,8 @@ pub(in crate::live) fn NodePage(ScreenProps { screen }: &ScreenProps) -> Html {
 /// Returns `true` if an operator has forgotten the member, which closes the incident of its absence.
 fn is_forgotten(row: &MemberRow, view: &View) -> bool {
     let log = &view.queries.incidents;
-    let has_incident = log.all.iter().any(|it| it.view.node == row.id && it.view.service.is_none());
+    let has_incident =
+        log.all.iter().any(|record| record.view.node == row.id && record.view.service.is_none());
     row.health == Health::Left && log.is_loaded() && has_incident && log.of_member(&row.id).is_none()
 }
 

@@ -24,7 +24,10 @@ pub(super) fn replication(screen: &Screen, key: &str) -> Html {
     let propagation = view.queries.propagation.as_ref().filter(|propagation| propagation.key == key);
     let mut rows: Vec<&MemberRow> = screen.rows.iter().filter(|row| row.is_expected()).collect();
     let order = |row: &MemberRow| {
-        (row.replica == Some(Replica::Same), propagation.and_then(|it| Some(it.arrival(&row.id)?.at_us)))
+        (
+            row.replica == Some(Replica::Same),
+            propagation.and_then(|write| Some(write.arrival(&row.id)?.at_us)),
+        )
     };
     sort_by(&mut rows, |a, b| order(a).cmp(&order(b)));
     let row = |row: &&MemberRow| {

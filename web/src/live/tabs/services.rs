@@ -36,7 +36,9 @@ pub(in crate::live) fn ServicesTab(ScreenProps { screen }: &ScreenProps) -> Html
     options.extend(["down", "degraded", "maintenance", "passing"].map(|state| (state, state)));
     let field = |label| html! { <>{ search_field(label, &screen.link, &screen.on) }{ status_filter(screen, &options) }</> };
     let mut services = services::grouped(
-        view.instances().iter().filter(|it| screen.link.service.as_ref().is_none_or(|name| it.name == *name)),
+        view.instances()
+            .iter()
+            .filter(|instance| screen.link.service.as_ref().is_none_or(|name| instance.name == *name)),
     );
     if let Some(name) = &screen.link.service {
         let instances: Vec<_> =

@@ -48,8 +48,9 @@ fn caption(screen: &Screen, kind: ViewKind) -> Html {
             "Point at a node to see its connections.".into()
         }
         (ViewKind::Ring, _) => {
-            let responding = view.queryable().filter(|it| {
-                it.is_self || view.queries.reports.get(&it.id).is_some_and(|it| it.error.is_none())
+            let responding = view.queryable().filter(|member| {
+                member.is_self
+                    || view.queries.reports.get(&member.id).is_some_and(|report| report.error.is_none())
             });
             format!(
                 "Open connections, as reported by {} of {} running nodes.",
