@@ -170,7 +170,8 @@ mod tests {
     #[test]
     fn tree_places_nodes_below_sender_when_one_is_down() {
         let tree_order = (0..50).map(|node| (node, node != 7)).collect();
-        let (names, tree) = (vec!["n".into(); 50], Some(BroadcastTree::FromFirst { links_max: 64 }));
+        let names = vec!["n".into(); 50];
+        let tree = Some(BroadcastTree::FromFirst { links_max: 64 });
         let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
         let figure = Figure::new(ViewKind::Tree, cluster, (900.0, 500.0));
         assert_eq!((figure.lines.len(), figure.back.len()), (48, 0));

@@ -18,9 +18,11 @@ pub struct HoverProps {
 /// Wraps a chart. The pointer position is local state, so moving the pointer does not render the parent.
 #[component]
 pub fn Hover(props: &HoverProps) -> Html {
-    let (area, position) = (use_node_ref(), use_state_eq(|| None));
+    let area = use_node_ref();
+    let position = use_state_eq(|| None);
     let on_point = {
-        let (area, position) = (area.clone(), position.clone());
+        let area = area.clone();
+        let position = position.clone();
         Callback::from(move |event: PointerEvent| position.set(position_in(&area, &event)))
     };
     let onpointerleave = {

@@ -79,8 +79,8 @@ pub fn beside(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> 
         let place = match layout.shape {
             Shape::Ring => {
                 let distance = place.distance(layout.center).max(1.0);
-                let (right, down) =
-                    ((place.x - layout.center.x) / distance, (place.y - layout.center.y) / distance);
+                let right = (place.x - layout.center.x) / distance;
+                let down = (place.y - layout.center.y) / distance;
                 Point::new(place.x + right * (further + SELECTION_PX), place.y + down * SELECTION_PX)
             }
             _ if layout.names == Names::Below => place,
@@ -130,7 +130,8 @@ pub fn widest_px(names: &[String]) -> f32 {
 
 /// Returns the corners of the box that a label covers.
 pub fn bounds((at, name): &(Point, String)) -> (Point, Point) {
-    let (right, down) = (half_px(name) + 1.0, LINE_PX / 2.0 + 1.0);
+    let right = half_px(name) + 1.0;
+    let down = LINE_PX / 2.0 + 1.0;
     (Point::new(at.x - right, at.y - down), Point::new(at.x + right, at.y + down))
 }
 
@@ -180,10 +181,8 @@ mod tests {
                     let words = beside(&layout, &names, CHARS_MAX, &[]);
                     for (at, (place, name)) in words.iter().enumerate() {
                         let half = half_px(name);
-                        assert!(
-                            place.x - half > -1.0 && place.x + half < width + 1.0,
-                            "{count} on {width}: {place:?}"
-                        );
+                        assert!(place.x - half > -1.0, "{count} on {width}: {place:?}");
+                        assert!(place.x + half < width + 1.0, "{count} on {width}: {place:?}");
                         let over = words[..at].iter().find(|(other, _)| {
                             (place.x - other.x).abs() < 2.0 * half
                                 && (place.y - other.y).abs() < LINE_PX - 1.0
@@ -212,7 +211,12 @@ mod tests {
                     for (place, name) in &words {
                         let half = half_px(name);
                         assert!(
-                            place.x - half > -8.0 && place.x + half < width + 8.0,
+                            place.x - half > -8.0,
+                            "{name} of {count} on {width}, {:?}: {place:?}",
+                            layout.shape
+                        );
+                        assert!(
+                            place.x + half < width + 8.0,
                             "{name} of {count} on {width}, {:?}: {place:?}",
                             layout.shape
                         );

@@ -283,7 +283,10 @@ mod tests {
                 let layout = Layout::ring(count, width, height);
                 assert_eq!(layout.nodes.len(), count as usize);
                 for place in &layout.nodes {
-                    assert!(place.x > 0.0 && place.x < width && place.y > 0.0 && place.y < height);
+                    assert!(place.x > 0.0);
+                    assert!(place.x < width);
+                    assert!(place.y > 0.0);
+                    assert!(place.y < height);
                 }
                 let gap = nearest_gap(&layout);
                 assert!(

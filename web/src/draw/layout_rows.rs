@@ -28,14 +28,16 @@ const DENSITY: f32 = 0.66;
 impl Layout {
     /// Lays out nodes in row-major order.
     pub fn grid(count: u32, width: f32, height: f32) -> Self {
-        let (wide, high) = ((width - NAMES_PX - EDGE).max(20.0), (height - TOP - FOOT).max(20.0));
+        let wide = (width - NAMES_PX - EDGE).max(20.0);
+        let high = (height - TOP - FOOT).max(20.0);
         let columns = columns(count, wide, high);
         let rows = count.div_ceil(columns.max(1));
         let cell = (wide / columns.max(1) as f32).min(high / rows.max(1) as f32).min(CELL_MAX);
         let left = NAMES_PX + (wide - cell * columns as f32) / 2.0;
         let top = TOP + (high - cell * rows as f32) / 2.0;
         let place = |index: u32| {
-            let (row, column) = (index / columns, index % columns);
+            let row = index / columns;
+            let column = index % columns;
             Point::new(left + (column as f32 + 0.5) * cell, top + (row as f32 + 0.5) * cell)
         };
         let node_radius = (cell * DENSITY / 2.0).clamp(RADIUS_MIN, GRID_RADIUS_MAX);
@@ -53,7 +55,8 @@ impl Layout {
     /// Lays out a tree by depth, with node 0 at the top.
     pub fn tree(count: u32, tree: Tree, width: f32, height: f32) -> Self {
         let mut levels: Vec<Level> = Vec::new();
-        let (mut first, mut slots) = (0_u64, 1_u64);
+        let mut first = 0_u64;
+        let mut slots = 1_u64;
         while first < u64::from(count) {
             let last = (first + slots).min(u64::from(count));
             levels.push(Level { nodes: (first as u32..last as u32).collect(), slots: slots as u32 });
@@ -71,7 +74,8 @@ impl Layout {
     /// Lays out nodes as a tree with one row per depth, where `parents` gives each node's parent. Nodes
     /// without a parent are placed at the bottom.
     pub fn by_parents(parents: &[Option<u32>], width: f32, height: f32) -> Self {
-        let (count, parents) = (parents.len() as u32, &rooted(parents));
+        let count = parents.len() as u32;
+        let parents = &rooted(parents);
         let mut levels =
             vec![(0..count).filter(|&node| parents[node as usize] == Some(node)).collect::<Vec<u32>>()];
         let mut children: Vec<Vec<u32>> = vec![Vec::new(); parents.len()];
@@ -136,7 +140,9 @@ fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
 pub fn parents_over(links: &[(u32, u32)], root: u32, count: u32) -> Vec<Option<u32>> {
     let mut targets: Vec<Vec<u32>> = vec![Vec::new(); count as usize];
     for &(from, to) in links {
-        if let Some(targets) = targets.get_mut(from as usize).filter(|_| to < count) {
+        if let Some(targets) = targets.get_mut(from as usize)
+            && to < count
+        {
             targets.push(to);
         }
     }
@@ -168,7 +174,8 @@ struct Level {
 /// Lays out the levels of a tree from top to bottom. A level with too many nodes is wrapped onto several
 /// rows.
 fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
-    let (wide, high) = ((width - 2.0 * EDGE).max(20.0), (height - TOP - FOOT).max(20.0));
+    let wide = (width - 2.0 * EDGE).max(20.0);
+    let high = (height - TOP - FOOT).max(20.0);
     let gap = high / levels.len().max(1) as f32;
     // Wrap a crowded level into as many rows as make its horizontal and vertical node spacing about equal.
     // The rows must fit in the gap between two levels.
@@ -178,7 +185,9 @@ fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
         if along >= 14.0 { 1 } else { (gap * 0.7 / along.max(0.1)).sqrt().clamp(1.0, room) as u32 }
     };
     let mut nodes = vec![Point::default(); count as usize];
-    let (mut closest, mut low, mut narrow) = (gap, gap, wide);
+    let mut closest = gap;
+    let mut low = gap;
+    let mut narrow = wide;
     for (depth, level) in levels.iter().enumerate() {
         let lines = lines(level);
         let along = wide / level.slots.max(1) as f32;
@@ -236,7 +245,10 @@ mod tests {
 
     fn check_room(layout: &Layout, width: f32, height: f32) {
         for (at, place) in layout.nodes.iter().enumerate() {
-            assert!(place.x > 0.0 && place.x < width && place.y > 0.0 && place.y < height, "{at}: {place:?}");
+            assert!(place.x > 0.0, "{at}: {place:?}");
+            assert!(place.x < width, "{at}: {place:?}");
+            assert!(place.y > 0.0, "{at}: {place:?}");
+            assert!(place.y < height, "{at}: {place:?}");
             for other in &layout.nodes[at + 1..] {
                 let gap = place.distance(*other);
                 assert!(gap >= layout.node_radius * 1.5, "{gap} for {}", layout.node_radius);
@@ -313,7 +325,10 @@ mod tests {
         assert_eq!(parents, [Some(2), Some(2), Some(2), Some(1), None]);
         let layout = Layout::by_parents(&parents, 400.0, 400.0);
         let y: Vec<f32> = layout.nodes.iter().map(|place| place.y).collect();
-        assert!(y[2] < y[0] && (y[0] - y[1]).abs() < 0.1 && y[1] < y[3] && y[3] < y[4]);
+        assert!(y[2] < y[0]);
+        assert!((y[0] - y[1]).abs() < 0.1);
+        assert!(y[1] < y[3]);
+        assert!(y[3] < y[4]);
         assert!(Layout::by_parents(&[], 400.0, 400.0).nodes.is_empty());
         let unreached = Layout::by_parents(&[None, None], 400.0, 400.0);
         assert_eq!(unreached.nodes[0].y, unreached.nodes[1].y);

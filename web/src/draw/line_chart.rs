@@ -48,7 +48,8 @@ pub struct LineChartProps {
 #[component]
 pub fn LineChart(props: &LineChartProps) -> Html {
     let LineChartProps { data, format } = props.clone();
-    let (plot, top) = (Plot { start_us: data.start_us, ..Plot::in_svg(data.end_us) }, data.top());
+    let plot = Plot { start_us: data.start_us, ..Plot::in_svg(data.end_us) };
+    let top = data.top();
     let curve = |points: &[(u64, f32)]| points.iter().map(|&(us, value)| plot.at(us, value / top)).collect();
     let mut paths = vec![("chart-grid", "M0 0H1000M0 500H1000".to_owned())];
     if let Some([low, high]) = &data.band {

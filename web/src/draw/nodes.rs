@@ -140,8 +140,11 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
 /// Returns the drawing layers for `messages`, sized to match nodes of `radius`. If `do_move` is `false`, a
 /// line also connects each sender and receiver.
 pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: bool) -> Vec<Layer> {
-    let (mut carrying, mut talking, mut lost) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut tails, mut ways) = (Vec::new(), Vec::new());
+    let mut carrying = Vec::new();
+    let mut talking = Vec::new();
+    let mut lost = Vec::new();
+    let mut tails = Vec::new();
+    let mut ways = Vec::new();
     for message in messages {
         let at = message.at();
         if !do_move && !message.is_lost {
@@ -184,7 +187,9 @@ pub fn message_size(radius: f32) -> f32 {
 
 /// Returns the two bars of the pause symbol.
 fn bars(at: Point, radius: f32) -> [(Point, Point); 2] {
-    let (inner, outer, half) = (radius * 0.12, radius * 0.4, radius * 0.45);
+    let inner = radius * 0.12;
+    let outer = radius * 0.4;
+    let half = radius * 0.45;
     [(-outer, -inner), (inner, outer)]
         .map(|(left, right)| (Point::new(at.x + left, at.y - half), Point::new(at.x + right, at.y + half)))
 }
@@ -240,12 +245,14 @@ mod tests {
 
     #[test]
     fn lost_message_stops_halfway_and_differs_from_down_node() {
-        let (from, to) = (Point::new(0.0, 0.0), Point::new(10.0, 0.0));
+        let from = Point::new(0.0, 0.0);
+        let to = Point::new(10.0, 0.0);
         let message = |part, is_lost| Message { from, to, part, is_payload: true, is_lost };
         assert_eq!([message(0.9, true).at().x, message(0.9, false).at().x], [5.0, 9.0]);
         let of = |message| messages([message].into_iter(), 8.0, true);
         let is_red = |layer: &Layer| layer.color == Color::Down && !layer.shapes.is_empty();
-        assert!(of(message(0.9, true)).iter().any(is_red) && !of(message(0.9, false)).iter().any(is_red));
+        assert!(of(message(0.9, true)).iter().any(is_red));
+        assert!(!of(message(0.9, false)).iter().any(is_red));
         let is_cross = |layer: &Layer| matches!(layer.shapes, Shapes::Crosses(..));
         assert!(look(State::Down, WriteState::Lacks).iter().any(is_cross));
         assert!(!of(message(0.9, true)).iter().any(is_cross));

@@ -46,7 +46,9 @@ impl Painter {
     /// Repaints the canvas, unless the layers and theme are unchanged.
     pub fn paint(&mut self, layers: Vec<Layer>, is_dark: bool) {
         let wanted = (layers, is_dark);
-        if let Some(canvas) = self.canvas.as_mut().filter(|_| self.painted != wanted) {
+        if let Some(canvas) = self.canvas.as_mut()
+            && self.painted != wanted
+        {
             paint(canvas, &wanted.0, Palette::of(is_dark));
             self.painted = wanted;
         }

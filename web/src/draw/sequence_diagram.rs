@@ -203,7 +203,8 @@ impl Diagram {
     /// Returns the drawing layers for the time axis, and for the marker of the time range for which no data
     /// is available.
     fn moments(&self, scale: Scale) -> Vec<Layer> {
-        let (left, bottom) = (scale.left, self.bottom());
+        let left = scale.left;
+        let bottom = self.bottom();
         // A time of day is about twice as wide as a number of seconds.
         let label_px = if matches!(self.clock, Clock::TimeOfDay(_)) { 2.0 * MOMENT_PX } else { MOMENT_PX };
         let most = (scale.wide / label_px).max(1.0) as u64;
@@ -216,7 +217,8 @@ impl Diagram {
             Clock::Reads => self.now_us / step * step,
             Clock::TimeOfDay(epoch_us) => self.now_us.saturating_sub((epoch_us % step + self.now_us) % step),
         };
-        let (mut ticks, mut words) = (Vec::new(), Vec::new());
+        let mut ticks = Vec::new();
+        let mut words = Vec::new();
         for count in 0..=self.window_us / step {
             let Some(at_us) = last_us.checked_sub(count * step) else { break };
             let x = scale.x(at_us);
@@ -230,7 +232,8 @@ impl Diagram {
             };
             words.push((Point::new(x, bottom + 12.0), name));
         }
-        let (mut unknown, mut why) = (Vec::new(), Vec::new());
+        let mut unknown = Vec::new();
+        let mut why = Vec::new();
         if let Some((until_us, words)) = self.unknown {
             let until = scale.x(until_us).min(scale.right());
             if until > left {
@@ -249,9 +252,12 @@ impl Diagram {
     }
 
     fn phases(&self, scale: Scale) -> Vec<Layer> {
-        let (left, right) = (scale.left, scale.right());
+        let left = scale.left;
+        let right = scale.right();
         let every = (12.0 / self.gap()).ceil().max(1.0) as usize;
-        let (mut names, mut chosen, mut turns) = (Vec::new(), Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut chosen = Vec::new();
+        let mut turns = Vec::new();
         let mut lines: [Vec<(Point, Point)>; 5] = Default::default();
         for (lane, of) in self.lanes.iter().enumerate() {
             let at = |x: f32| Point::new(x, self.y(lane));
@@ -293,10 +299,16 @@ impl Diagram {
     }
 
     fn slants(&self, scale: Scale) -> Vec<Layer> {
-        let (mut talk, mut carrying, mut heads) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut open_talk, mut open, mut talk_heads) = (Vec::new(), Vec::new(), Vec::new());
+        let mut talk = Vec::new();
+        let mut carrying = Vec::new();
+        let mut heads = Vec::new();
+        let mut open_talk = Vec::new();
+        let mut open = Vec::new();
+        let mut talk_heads = Vec::new();
         let has_heads = self.messages.len() <= HEADS_MAX;
-        let (mut lost, mut lost_ends, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut lost_ends = Vec::new();
+        let mut chosen = Vec::new();
         for message in &self.messages {
             let Some((from, to, is_there)) = self.way(scale, message) else { continue };
             if self.looked == Some(message.id) {
@@ -341,7 +353,8 @@ impl Diagram {
     /// Returns the drawing layers for events on single nodes, for cluster-wide events such as partitions, and
     /// for the state symbol at the right end of each node's timeline.
     fn happened(&self, scale: Scale) -> Vec<Layer> {
-        let (left, right) = (scale.left, scale.right());
+        let left = scale.left;
+        let right = scale.right();
         let is_in = |at_us: u64| (left..=right).contains(&scale.x(at_us));
         let borders = || self.borders.iter().filter(|(at_us, _)| is_in(*at_us));
         let line = |(at_us, _): &(u64, String)| {
@@ -419,7 +432,8 @@ mod tests {
         let diagram = diagram(Vec::new());
         let way = |sent_us, came_us| diagram.way(diagram.scale(), &message(1, sent_us, came_us, false));
         let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("the message is visible");
-        assert!(is_there && (to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
+        assert!(is_there);
+        assert!((to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
         let (from, to, _) = way(None, Some(15 * S)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "the send time is unknown");
@@ -445,9 +459,13 @@ mod tests {
             diagram.way(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
         };
         let (_, to, is_there) = way(21 * S, false).expect("the message is visible");
-        assert!(!is_there && (to.x - diagram.scale().x(20 * S)).abs() < 0.1 && to.y < diagram.y(2));
+        assert!(!is_there);
+        assert!((to.x - diagram.scale().x(20 * S)).abs() < 0.1);
+        assert!(to.y < diagram.y(2));
         let (_, to, is_there) = way(20 * S, true).expect("the message is visible");
-        assert!(!is_there && to.y > diagram.y(0) && to.y < diagram.y(2));
+        assert!(!is_there);
+        assert!(to.y > diagram.y(0));
+        assert!(to.y < diagram.y(2));
     }
 
     #[test]
@@ -466,7 +484,8 @@ mod tests {
         let layers = diagram.layers();
         let fresh: Vec<_> = layers.iter().filter(|layer| layer.color == Color::Fresh).collect();
         let Shapes::Lines(lines) = &fresh[0].shapes else { panic!("{fresh:?}") };
-        assert!(lines.len() == 1 && (lines[0].0.x - diagram.scale().x(15 * S)).abs() < 0.1);
+        assert!(lines.len() == 1);
+        assert!((lines[0].0.x - diagram.scale().x(15 * S)).abs() < 0.1);
     }
 
     #[test]

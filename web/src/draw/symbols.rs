@@ -35,7 +35,8 @@ pub fn legend(class: &'static str, entries: &[LegendEntry]) -> Html {
 
 impl Symbol {
     fn html(self) -> Html {
-        let (from, to) = (Point::new(1.0, SIDE / 2.0), Point::new(SIDE - 1.0, SIDE / 2.0));
+        let from = Point::new(1.0, SIDE / 2.0);
+        let to = Point::new(SIDE - 1.0, SIDE / 2.0);
         let line = Shapes::Lines(vec![(from, to)]);
         let (color, ink, shapes) = match self {
             Self::Node(state, write) => return node_symbol(state, write),
@@ -126,7 +127,9 @@ fn outline(shapes: &Shapes) -> String {
         }
         Shapes::Crosses(r, at) => {
             for Point { x, y } in at {
-                let (left, top, d) = (x - r, y - r, 2.0 * r);
+                let left = x - r;
+                let top = y - r;
+                let d = 2.0 * r;
                 add(format_args!("M{left} {top}l{d} {d}M{} {top}l-{d} {d}", x + r));
             }
         }

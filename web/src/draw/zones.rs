@@ -52,7 +52,8 @@ impl Zones {
         let center = |at: usize| {
             Point::new(across * ((at % columns) as f32 + 0.5), down * ((at / columns) as f32 + 0.5))
         };
-        let (mut sizes, mut turns) = (vec![0.0_f32; titles.len()], Vec::new());
+        let mut sizes = vec![0.0_f32; titles.len()];
+        let mut turns = Vec::new();
         for zone in zones {
             turns.push(sizes[*zone]);
             sizes[*zone] += 1.0;

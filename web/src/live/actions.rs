@@ -65,7 +65,8 @@ impl Live {
             }
             Ok(address) => {
                 self.typed = (address.label(), None);
-                (self.is_editing_address, self.previous_address) = (false, None);
+                self.is_editing_address = false;
+                self.previous_address = None;
                 self.session.connect(address);
                 self.update_url(ctx, is_step);
             }

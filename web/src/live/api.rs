@@ -31,8 +31,9 @@ impl Api {
         body: Option<Value>,
         done: Callback<Result<String, String>>,
     ) {
-        let (url, token, body) =
-            (self.address.api_url(route), self.token.clone(), body.map(|body| body.to_string()));
+        let url = self.address.api_url(route);
+        let token = self.token.clone();
+        let body = body.map(|body| body.to_string());
         spawn_local(async move {
             done.emit(match http::request(method, &url, token.as_deref(), body.as_deref()).await {
                 None => Err("the request failed or was blocked by the browser".to_owned()),

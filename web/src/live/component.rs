@@ -131,8 +131,8 @@ impl Component for Live {
     type Properties = LiveProps;
 
     fn create(ctx: &Context<Self>) -> Self {
-        let (tick, on_credentials) =
-            (ctx.link().callback(|()| Msg::Tick), ctx.link().callback(|()| Msg::CredentialsChanged));
+        let tick = ctx.link().callback(|()| Msg::Tick);
+        let on_credentials = ctx.link().callback(|()| Msg::CredentialsChanged);
         let mut live = Self {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
@@ -190,7 +190,8 @@ impl Component for Live {
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
             Msg::Session(attempt, event) => {
-                let (was_live, was_pending) = (self.session.connection().is_live(), self.has_pending_write());
+                let was_live = self.session.connection().is_live();
+                let was_pending = self.has_pending_write();
                 self.session.on_event(attempt, event);
                 if !was_live && self.session.connection().is_live() {
                     self.remember_address();
@@ -275,7 +276,8 @@ impl Component for Live {
     }
 
     fn rendered(&mut self, ctx: &Context<Self>, _first: bool) {
-        (self.rendered_ms, self.is_dirty) = (clock_ms(), false);
+        self.rendered_ms = clock_ms();
+        self.is_dirty = false;
         if let Some(id) = self.focus.take_if(|id| page::has_element(id)) {
             page::focus(id);
             // On a phone, the focus would scroll the status line and the tabs out of view.
@@ -288,7 +290,9 @@ impl Component for Live {
             page::focus(CONTENT_ID);
             page::to_top();
         }
-        if let Some(status) = self.session.model.borrow().status.as_ref().filter(|_| ctx.props().active) {
+        if let Some(status) = self.session.model.borrow().status.as_ref()
+            && ctx.props().active
+        {
             page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));
         }
     }
@@ -296,7 +300,8 @@ impl Component for Live {
 
 impl Live {
     fn on_tick(&mut self, ctx: &Context<Self>) -> bool {
-        let (phase, now_ms) = (std::mem::discriminant(self.session.connection().phase()), clock_ms());
+        let phase = std::mem::discriminant(self.session.connection().phase());
+        let now_ms = clock_ms();
         let suspended_ms = self.session.tick();
         self.failover.on_suspended(suspended_ms);
         if let Some(recording) = self.session.take_recording() {
@@ -338,7 +343,8 @@ impl Live {
         if link.tab != self.link.tab {
             page::to_top();
         }
-        (self.link, self.has_navigated) = (link, true);
+        self.link = link;
+        self.has_navigated = true;
         match node {
             Some(node) => self.connect_to(&node, false, ctx),
             None => self.update_url(ctx, false),
@@ -347,7 +353,8 @@ impl Live {
 
     /// Navigates to a tab or a selection, and adds a browser history entry.
     pub(super) fn open(&mut self, link: Link, ctx: &Context<Self>) {
-        (self.link, self.has_navigated) = (link, true);
+        self.link = link;
+        self.has_navigated = true;
         self.update_url(ctx, true);
     }
 
@@ -389,7 +396,7 @@ fn listen_to_keys(ctx: &Context<Live>) -> Listener {
     let link = ctx.link().clone();
     page::on_key(move |key| {
         let is_active = link.get_component().is_some_and(|live| live.is_active);
-        let shortcut = shortcuts::shortcut(&key, page::single_keys()).filter(|_| is_active);
+        let shortcut = if is_active { shortcuts::shortcut(&key, page::single_keys()) } else { None };
         shortcut.inspect(|shortcut| link.send_message(Msg::Shortcut(*shortcut))).is_some()
     })
 }

@@ -28,7 +28,8 @@ impl Live {
 
     /// Returns `true` if the dashboard has failed over from the member at `address`, and it is still inactive.
     pub(super) fn is_abandoned(&self, address: &str) -> bool {
-        let (view, address) = (self.session.model.borrow(), parse_address(address).ok());
+        let view = self.session.model.borrow();
+        let address = parse_address(address).ok();
         let inactive =
             view.members().filter(|member| !member.status.is_active() && self.abandoned.contains(&member.id));
         let mut addresses = inactive.filter_map(|member| member.address.as_ref());
@@ -55,8 +56,10 @@ impl Live {
 
     /// Fails over to another member if the connected node is unresponsive.
     pub(super) fn fail_over(&mut self, ctx: &Context<Self>) {
-        let (connection, now_ms) = (self.session.connection(), clock_ms());
-        let (view, late_ms) = (self.session.model.borrow(), connection.late_ms(now_ms));
+        let connection = self.session.connection();
+        let now_ms = clock_ms();
+        let view = self.session.model.borrow();
+        let late_ms = connection.late_ms(now_ms);
         let Some(status) = view.status.as_ref().filter(|_| *connection.phase() != Phase::Idle) else {
             return;
         };
@@ -69,7 +72,8 @@ impl Live {
             }
             if let Some(lost) = self.failover.on_message(&status.node) {
                 self.abandoned.insert(lost.clone());
-                (self.failed_over, self.is_dirty) = (Some((lost, view.updated_us())), true);
+                self.failed_over = Some((lost, view.updated_us()));
+                self.is_dirty = true;
             }
             // Hide the notice once the lost node has reported to the new node, or when the notice expires.
             let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
@@ -93,7 +97,9 @@ impl Live {
         let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());
         drop(view);
         // Do not replace an address that the user is typing.
-        if let Some(address) = address.filter(|_| !page::has_focus(super::component::ADDRESS_ID)) {
+        if let Some(address) = address
+            && !page::has_focus(super::component::ADDRESS_ID)
+        {
             self.connect_to(&address, false, ctx);
         }
     }

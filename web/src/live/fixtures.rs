@@ -122,6 +122,8 @@ pub(super) fn change(at_us: u64, key: &str, cause: ChangeCause, node: &str, sequ
 }
 
 pub(super) fn instance(node: &str, name: &str, health: Health) -> InstanceView {
-    let (name, reason, tags) = (name.to_owned(), String::new(), Default::default());
+    let name = name.to_owned();
+    let reason = String::new();
+    let tags = Default::default();
     ServiceView { node: id(node), name, health, reason, address: None, port: None, tags, ttl_ms: None }.into()
 }

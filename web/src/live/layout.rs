@@ -34,7 +34,8 @@ use yew::prelude::*;
 impl Live {
     pub(super) fn page(&self, ctx: &Context<Self>) -> Html {
         set_zone((!self.is_utc).then(zone_minutes));
-        let (connection, now_ms) = (self.session.connection(), clock_ms());
+        let connection = self.session.connection();
+        let now_ms = clock_ms();
         let view = self.session.model.borrow();
         let screen = Rc::new(self.screen(ctx, &view, now_ms));
         let has_data = view.status.is_some();
@@ -180,8 +181,11 @@ impl Live {
                 Dismissal::Failover,
             )
         });
-        let partition =
-            partition_warning(&screen.rows).filter(|_| view.is_current() && !self.is_partition_dismissed);
+        let partition = if view.is_current() && !self.is_partition_dismissed {
+            partition_warning(&screen.rows)
+        } else {
+            None
+        };
         let partition =
             partition.map(|(title, text)| notice(title, text, "live-partition", Dismissal::Partition));
         let error = self

@@ -85,7 +85,8 @@ impl Session {
 
     /// Connects to the node at `address`, replacing any current connection.
     pub(super) fn connect(&mut self, address: NodeAddress) {
-        (self.cluster, self.previous_cluster) = (None, None);
+        self.cluster = None;
+        self.previous_cluster = None;
         self.handle(Input::Connect(address));
     }
 
@@ -119,7 +120,8 @@ impl Session {
     /// Sends a write to the connected node. Does nothing if there is no connection.
     pub(super) fn write(&mut self, command: Command, ttl_ms: Option<u64>) {
         let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return };
-        let (mut view, now_ms) = (self.model.borrow_mut(), clock_ms());
+        let mut view = self.model.borrow_mut();
+        let now_ms = clock_ms();
         let request = view.requests.add(command, now_ms);
         let takes_deadline = view.status.as_ref().is_some_and(|status| status.version != "0.1.0");
         let deadline_us = takes_deadline.then(|| view.node_clock_us(now_ms) + WRITE_DEADLINE_US);
@@ -212,7 +214,9 @@ impl Session {
 
     fn on_probe(&mut self, probe: Probe) {
         self.handle(Input::Probed(probe));
-        if let Some(address) = self.connection.address().filter(|_| self.connection.challenge().is_some()) {
+        if let Some(address) = self.connection.address()
+            && self.connection.challenge().is_some()
+        {
             credentials::set(&address.observe_url(), None);
             self.model.take();
         }

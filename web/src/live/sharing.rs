@@ -55,7 +55,8 @@ impl Live {
         rumormill_core::sort::sort_by(&mut members, |a, b| rank(a.clone()).cmp(&rank(b.clone())));
         members.truncate(RECORDED_MAX);
         drop(view);
-        (self.error, self.exports_recording) = (None, is_export);
+        self.error = None;
+        self.exports_recording = is_export;
         self.session.request_traces(&members);
     }
 
@@ -114,7 +115,8 @@ impl Live {
 
     pub(super) fn share_dialog(&self, screen: &Screen) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let (on, view) = (screen.on.reform(Msg::Share), screen.view());
+        let on = screen.on.reform(Msg::Share);
+        let view = screen.view();
         let no_data = view.status.is_none().then_some("Connect to a node first");
         let has_graph = self.link.tab == Tab::Overview
             || (self.link.tab == Tab::Topology && self.link.view.has_positions());

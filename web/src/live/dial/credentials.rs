@@ -50,7 +50,8 @@ pub(in crate::live) fn get(url: &str) -> Option<String> {
 
 /// Stores or removes the credential for the node that has a WebSocket endpoint at `url`.
 pub(in crate::live) fn set(url: &str, credential: Option<&str>) {
-    let (base, lines) = (base(url), lines());
+    let base = base(url);
+    let lines = lines();
     let others = lines.lines().filter(|line| line.split_once(' ').is_some_and(|(at, _)| at != base));
     let new = credential.map(|credential| format!("{base} {credential}"));
     store(others.chain(new.as_deref()).flat_map(|line| [line, "\n"]).collect());

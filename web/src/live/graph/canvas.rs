@@ -88,14 +88,16 @@ impl Component for Graph {
                 return false;
             }
             Msg::ReducedMotion(is_still) => {
-                (self.is_still, self.is_changed) = (is_still, true);
+                self.is_still = is_still;
+                self.is_changed = true;
                 return false;
             }
             Msg::Hover(event) => (hit(&event), false),
             Msg::Click(event) => (hit(&event), true),
             Msg::Key(event) if event.key() == "Enter" => (self.selected_index(screen), true),
             Msg::Key(event) => {
-                let (count, stride) = (screen.rows.len() as u32, self.figure.layout.stride());
+                let count = screen.rows.len() as u32;
+                let stride = self.figure.layout.stride();
                 let Some(selected) = step(&event.key(), self.selected_index(screen), count, stride) else {
                     return false;
                 };
@@ -104,7 +106,9 @@ impl Component for Graph {
             }
         };
         let selected = selected.and_then(|at| Some(screen.rows.get(at as usize)?.id.clone()));
-        if let Some(id) = selected.as_ref().filter(|_| opens) {
+        if let Some(id) = selected.as_ref()
+            && opens
+        {
             screen.on.emit(msg::Msg::Open(screen.link.to_member(id)));
         }
         let is_changed = std::mem::replace(&mut self.selected, selected) != self.selected;
@@ -178,7 +182,8 @@ impl Graph {
         if self.painter.fit() {
             self.read_model(props);
         }
-        let (screen, now_ms) = (&props.screen, now_ms());
+        let screen = &props.screen;
+        let now_ms = now_ms();
         self.flashes.extend(screen.model.borrow_mut().flashes.drain(..));
         self.flashes.retain(|flash| {
             now_ms <= flash.departs_ms + TRAVEL_MS + if flash.is_payload { PULSE_MS } else { 0.0 }
@@ -190,7 +195,8 @@ impl Graph {
         if !std::mem::take(&mut self.is_changed) && !has_moved {
             return;
         }
-        let (layout, selected) = (&self.figure.layout, self.selected_index(screen));
+        let layout = &self.figure.layout;
+        let selected = self.selected_index(screen);
         let peer =
             |&(a, b): &(u32, u32)| [(a, b), (b, a)].into_iter().find(|(end, _)| Some(*end) == selected);
         let linked = self.connections.iter().filter_map(peer).map(|(_, peer)| peer).collect();

@@ -29,8 +29,8 @@ pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
 
 /// Describes the cluster for the layout, except for its zones.
 pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
-    let (observer, tree) =
-        (rows.iter().position(|row| row.is_self).map(|at| at as u32), tree_of_strategy(view));
+    let observer = rows.iter().position(|row| row.is_self).map(|at| at as u32);
+    let tree = tree_of_strategy(view);
     // The engine orders members by the bytes of their names. If the tree depends on the writer, its root is the
     // connected node. Members without an address come last.
     let mut ring: Vec<u32> = view.members.keys().filter_map(|id| index(rows, id)).collect();
@@ -93,7 +93,8 @@ pub(super) fn messages(
     is_still: bool,
     now_ms: f64,
 ) -> Vec<Layer> {
-    let (mut in_flight, mut pulses) = (Vec::new(), Vec::new());
+    let mut in_flight = Vec::new();
+    let mut pulses = Vec::new();
     for flash in flashes {
         let ends = index(rows, &flash.from).zip(index(rows, &flash.to));
         let Some((from, to)) = ends.and_then(|(from, to)| layout.line(from, to)) else { continue };
@@ -113,8 +114,8 @@ pub(super) fn messages(
         }
         if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {
             in_flight.push(nodes::Message { from, to, part, is_payload: flash.is_payload, is_lost: false });
-        } else if let Some(part) =
-            progress(flash.departs_ms + TRAVEL_MS, PULSE_MS).filter(|_| flash.is_payload)
+        } else if let Some(part) = progress(flash.departs_ms + TRAVEL_MS, PULSE_MS)
+            && flash.is_payload
         {
             let circle = Shapes::Circles(layout.node_radius * (1.0 + 1.2 * part), vec![to]);
             pulses.push(layer(Color::Band, 1.0 - part, Ink::Stroke(3.0), circle));

@@ -11,7 +11,8 @@ use rumormill_core::{Status, Strategy};
 
 /// Returns a view of `a` and `others`, which use the tree strategy.
 fn view(others: impl IntoIterator<Item = MemberView>) -> View {
-    let (mut view, mut status) = (View::default(), status("a", 5));
+    let mut view = View::default();
+    let mut status = status("a", 5);
     status.tuning.strategy = Strategy::Tree;
     view.apply(snapshot(1, status, others.into_iter().chain([own("a")]).collect()), 0);
     view
@@ -41,10 +42,8 @@ fn every_member_is_placed_inside_the_canvas() {
             for kind in [ViewKind::Ring, ViewKind::Tree, ViewKind::Grid] {
                 let nodes = figure(&view, kind, (width, height)).layout.nodes;
                 let is_inside = |at: &Point| at.x > 0.0 && at.x < width && at.y > 0.0 && at.y < height;
-                assert!(
-                    nodes.len() == count + 1 && nodes.iter().all(is_inside),
-                    "{kind:?}, {count}, {width}: {nodes:?}"
-                );
+                assert!(nodes.len() == count + 1, "{kind:?}, {count}, {width}: {nodes:?}");
+                assert!(nodes.iter().all(is_inside), "{kind:?}, {count}, {width}: {nodes:?}");
             }
         }
     }
@@ -56,10 +55,8 @@ fn failed_members_are_labelled_in_a_crowded_ring() {
         let status = |at| if at == failed { Status::Down } else { Status::Alive };
         let view = view((0..100).map(|at| member(&format!("n{at}"), status(at))));
         let labels = figure(&view, ViewKind::Ring, (390.0, 300.0)).names;
-        assert!(
-            labels.len() < 50 && labels.iter().any(|(_, name)| *name == format!("n{failed}")),
-            "{labels:?}"
-        );
+        assert!(labels.len() < 50, "{labels:?}");
+        assert!(labels.iter().any(|(_, name)| *name == format!("n{failed}")), "{labels:?}");
     }
 }
 

@@ -113,7 +113,8 @@ impl Machine {
     fn execute(&mut self, instruction: Instruction, now: Instant) {
         match instruction {
             Instruction::Join(mut join) if self.engine.is_none() => {
-                (self.badge, self.tokens) = (join.badge.clone(), mem::take(&mut join.tokens));
+                self.badge = join.badge.clone();
+                self.tokens = mem::take(&mut join.tokens);
                 match begin(*join, now) {
                     Ok(engine) => self.engine = Some(engine),
                     Err(why) => self.send_report(&Report::Failed(why)),
@@ -200,10 +201,13 @@ impl Machine {
     }
 
     fn report(&mut self, now: Instant) {
-        (self.is_stirred, self.reported) = (false, now);
+        self.is_stirred = false;
+        self.reported = now;
         let Some(engine) = &self.engine else { return };
-        let (stats, own) = (engine.stats(), engine.members().member(engine.id()));
-        let (sent, received) = (stats.sent_total(), stats.received_total());
+        let stats = engine.stats();
+        let own = engine.members().member(engine.id());
+        let sent = stats.sent_total();
+        let received = stats.received_total();
         let linked: Vec<_> = engine.linked_peers().into_iter().collect();
         let status = MemberStatus {
             name: engine.id().clone(),

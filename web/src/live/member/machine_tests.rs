@@ -33,7 +33,8 @@ impl Pair {
 
     fn join(&mut self, cluster: &str, name: &str) {
         let at = vec!["ws://n1/gossip#10.0.0.1".to_owned()];
-        let (cluster, badge) = (cluster.to_owned(), format!("{name}.proof"));
+        let cluster = cluster.to_owned();
+        let badge = format!("{name}.proof");
         let join = Join { cluster, badge, at, tuning: Tuning::default(), tokens: Vec::new() };
         self.send(Instruction::Join(Box::new(join)));
     }
@@ -97,7 +98,8 @@ impl Pair {
             Output::Close { link, refusal } => {
                 if let Some(link) = of(&self.links, link) {
                     self.links.remove(&link);
-                    let (code, reason) = (refusal.code.number(), refusal.reason.into_owned());
+                    let code = refusal.code.number();
+                    let reason = refusal.reason.into_owned();
                     self.tab.handle(MachineInput::Closed { link, code, reason }, self.now);
                 }
             }
@@ -238,7 +240,8 @@ fn member_stops_when_its_name_is_rejected() {
     let mut pair = Pair::new();
     pair.join("c", "tab-1");
     let link = *pair.links.keys().next().unwrap();
-    let (code, reason) = (CloseCode::NameTaken.number(), "not yours".to_owned());
+    let code = CloseCode::NameTaken.number();
+    let reason = "not yours".to_owned();
     pair.tab.handle(MachineInput::Closed { link, code, reason }, pair.now);
     pair.settle();
     let status = pair.member();
@@ -257,7 +260,8 @@ fn member_reports_a_lost_host_and_reconnects() {
         pair.tab.handle(closed, pair.now);
     }
     pair.pass(3);
-    assert!(pair.member().error.is_some() && pair.member().host.is_none());
+    assert!(pair.member().error.is_some());
+    assert!(pair.member().host.is_none());
     pair.is_cut = false;
     pair.pass(40);
     assert_eq!(pair.member().host, Some(id("n1")));

@@ -133,7 +133,9 @@ impl Room {
     fn join(&mut self, response: Option<Response>) -> Option<()> {
         let Some(Response { status: 200, body }) = response else { return None };
         let Seat { cluster, badge, tuning, nodes } = serde_json::from_str(&body).ok()?;
-        let (room, token, first) = (page::own_socket_address()?, token()?, random_u32() / 2);
+        let room = page::own_socket_address()?;
+        let token = token()?;
+        let first = random_u32() / 2;
         let at = (0..nodes.min(NODES_MAX))
             .map(|offset| format!("{room}/room/{token}/{}/gossip", (first + offset) % nodes));
         credentials::set_badge(Some(badge));

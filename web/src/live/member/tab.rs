@@ -184,7 +184,8 @@ impl BrowserNode {
     fn start(&mut self, join: Join) {
         self.stop();
         let generation = self.generation;
-        let (on_bytes, on_error) = (self.on_event.clone(), self.on_event.clone());
+        let on_bytes = self.on_event.clone();
+        let on_error = self.on_event.clone();
         let worker = Background::spawn(
             Job::Join,
             move |bytes| on_bytes.emit((generation, WorkerEvent::Bytes(bytes))),
@@ -204,7 +205,9 @@ impl BrowserNode {
 
     fn stop(&mut self) {
         self.generation += 1;
-        (self.worker, self.status, self.failure) = (None, None, None);
+        self.worker = None;
+        self.status = None;
+        self.failure = None;
         self.saved.borrow_mut().cluster = None;
     }
 
@@ -235,6 +238,9 @@ impl Saved {
 fn outcome_of(key: String, result: WriteResult) -> Reply {
     let Some((kind, text)) = result.now else { return Reply::Gone { changed: result.changed } };
     let value = value_from(&text);
-    let (author, stamp_us, expires_us, version) = (None, None, None, String::new());
+    let author = None;
+    let stamp_us = None;
+    let expires_us = None;
+    let version = String::new();
     Reply::Done(EntryView { key, kind, value, author, stamp_us, expires_us, version })
 }

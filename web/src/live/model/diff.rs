@@ -16,7 +16,8 @@ pub fn lines<'a>(old: Option<&'a str>, new: Option<&'a str>) -> Vec<(Edit, &'a s
     let [old, new] = [old, new].map(|text| text.iter().flat_map(|text| text.split('\n')).collect::<Vec<_>>());
     let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
     let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
-    let (removed, added) = (&old[head..old.len() - tail], &new[head..new.len() - tail]);
+    let removed = &old[head..old.len() - tail];
+    let added = &new[head..new.len() - tail];
     let is_small = removed.len().saturating_mul(added.len()) <= CELLS_MAX;
     // `common[i][j]` is the length of the longest common subsequence of `removed[i..]` and `added[j..]`.
     let mut common = Vec::new();
@@ -29,7 +30,8 @@ pub fn lines<'a>(old: Option<&'a str>, new: Option<&'a str>) -> Vec<(Edit, &'a s
         }
     }
     let mut lines: Vec<_> = old[..head].iter().map(|line| (Edit::Kept, *line)).collect();
-    let (mut i, mut j) = (0, 0);
+    let mut i = 0;
+    let mut j = 0;
     while i < removed.len() || j < added.len() {
         let line = match (removed.get(i), added.get(j)) {
             (Some(a), Some(b)) if a == b => (Edit::Kept, *a),
@@ -38,7 +40,8 @@ pub fn lines<'a>(old: Option<&'a str>, new: Option<&'a str>) -> Vec<(Edit, &'a s
             }
             _ => (Edit::Added, added[j]),
         };
-        (i, j) = (i + usize::from(line.0 != Edit::Added), j + usize::from(line.0 != Edit::Removed));
+        i = i + usize::from(line.0 != Edit::Added);
+        j = j + usize::from(line.0 != Edit::Removed);
         lines.push(line);
     }
     lines.extend(old[old.len() - tail..].iter().map(|line| (Edit::Kept, *line)));

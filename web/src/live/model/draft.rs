@@ -110,7 +110,8 @@ impl Draft {
         self.key = typed;
         let key = self.effective_key(view);
         if key != before {
-            (self.first_left_ms, self.ttl_s) = (None, None);
+            self.first_left_ms = None;
+            self.ttl_s = None;
         }
         if self.known.iter().all(|(known, _)| *known != key) {
             let now = view.register(&key).map(reading);
@@ -193,7 +194,8 @@ impl Draft {
         if key.is_empty() {
             return Err("Enter a key, such as config/color.".to_owned());
         }
-        let (is_multi_value, syntax_error) = (self.is_multi_value(view), self.syntax_error(view));
+        let is_multi_value = self.is_multi_value(view);
+        let syntax_error = self.syntax_error(view);
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         self.first_left_ms.take_if(|_| !expires);
         let value = self.value();

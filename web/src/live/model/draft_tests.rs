@@ -11,7 +11,8 @@ fn draft(operation: Operation, key: &str, content: &str) -> Draft {
 
 fn holding(entry: EntryView) -> View {
     let mut view = View::default();
-    let (status, entries) = (Box::new(status("a", 1)), vec![entry]);
+    let status = Box::new(status("a", 1));
+    let entries = vec![entry];
     view.apply(ServerMessage::Update { at_us: 0, status, members: vec![], entries, gone: vec![] }, 0);
     view
 }
@@ -19,7 +20,8 @@ fn holding(entry: EntryView) -> View {
 #[test]
 fn edited_value_keeps_its_remaining_ttl() {
     let lease = EntryView { expires_us: Some(90_000_000), ..entry("lease", 1) };
-    let (draft, view) = (Draft::editing(&lease, 0), holding(lease));
+    let draft = Draft::editing(&lease, 0);
+    let view = holding(lease);
     assert_eq!(draft.ttl_ms(&view, 15_000), Ok(Some(75_000)));
     assert_eq!(
         draft.ttl_ms(&View::default(), 99_000),
@@ -36,7 +38,8 @@ fn edited_value_keeps_its_remaining_ttl() {
 fn ttl_added_or_removed_by_another_client_is_a_conflict() {
     let views = [None, Some(90_000_000)].map(|expires_us| EntryView { expires_us, ..entry("k", 1) });
     for (before, now) in [(0, 1), (1, 0)] {
-        let (mut draft, view) = (Draft::editing(&views[before], 0), holding(views[now].clone()));
+        let mut draft = Draft::editing(&views[before], 0);
+        let view = holding(views[now].clone());
         assert!(draft.command(&view).is_err_and(|why| why.contains("TTL")));
         assert!(draft.command(&view).is_ok(), "the second attempt overwrites the value");
         assert!(draft.command(&view).is_ok(), "the form's own write is not a conflict");
@@ -110,7 +113,8 @@ fn conflict_is_still_detected_after_a_pending_or_rejected_write() {
     let mine = Draft { content: "2".to_owned(), ..Draft::editing(&entry("k", 1), 0) };
     for reply in [None, Some(Reply::Refused("too large".to_owned())), Some(Reply::Done(entry("k", 2)))] {
         let is_warned = |now| {
-            let (mut draft, mut view) = (mine.clone(), holding(entry("k", now)));
+            let mut draft = mine.clone();
+            let mut view = holding(entry("k", now));
             let id = view
                 .requests
                 .add(draft.command(&holding(entry("k", 1))).expect("the key should be unchanged"), 0)

@@ -52,7 +52,8 @@ pub struct Row {
 
 impl Row {
     fn new(at_us: u64, category: Category, event: &'static str, node: Option<&NodeId>) -> Self {
-        let (subject, detail) = (String::new(), String::new());
+        let subject = String::new();
+        let detail = String::new();
         Self {
             at_us,
             severity: Severity::Info,
@@ -241,7 +242,8 @@ mod tests {
     }
 
     fn down(at_us: u64) -> TraceRecord {
-        let (status, was) = (Status::Down, Some(Status::Suspect));
+        let status = Status::Down;
+        let was = Some(Status::Suspect);
         record(at_us, Event::Member { id: id("b"), incarnation: Incarnation(1), status, was })
     }
 
@@ -271,7 +273,8 @@ mod tests {
     fn key_change_is_listed_once_with_its_cause_if_that_is_known() {
         let key = Key::new("k").expect("a valid key");
         let changed = vec![record(5, Event::Changed { key, kind: Kind::Register, from: None })];
-        let (mut current, mut released) = (EventLog::default(), EventLog::default());
+        let mut current = EventLog::default();
+        let mut released = EventLog::default();
         current.add_records(changed.clone(), true);
         current.add_facts(&[change(5, "k", ChangeCause::Expiry, "a", 0)]);
         released.add_records(changed, false);

@@ -51,7 +51,9 @@ mod tests {
 
     #[test]
     fn received_message_arrives_before_its_response_departs() {
-        let (kind, number, bytes) = (MessageKind::Delta, 1, 9);
+        let kind = MessageKind::Delta;
+        let number = 1;
+        let bytes = 9;
         let records = [
             record(
                 0,

@@ -48,7 +48,8 @@ fn covers(a: &IncidentView, b: &IncidentView) -> bool {
     }
     let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { TOLERANCE_US };
     let begins_in_time = a.since_us <= b.since_us + leeway_us;
-    let (a_until_us, b_until_us) = (a.until_us.unwrap_or(u64::MAX), b.until_us.unwrap_or(u64::MAX));
+    let a_until_us = a.until_us.unwrap_or(u64::MAX);
+    let b_until_us = b.until_us.unwrap_or(u64::MAX);
     let lasts_as_long = a_until_us.saturating_add(TOLERANCE_US) >= b_until_us;
     let ends_in_time = a_until_us <= b_until_us.saturating_add(TOLERANCE_US);
     let is_alike = a.state == b.state;

@@ -40,7 +40,8 @@ pub fn lines<'a>(
             if parent.is_some_and(|parent| matches!(parent.item, Item::Prefix { is_open: false, .. })) {
                 break;
             }
-            let (start, depth) = (parent.map_or(0, |parent| parent.path.len()), parents.len());
+            let start = parent.map_or(0, |parent| parent.path.len());
+            let depth = parents.len();
             let Some(length) = key[start..].find('/') else {
                 // A key that ends in a slash is listed below the prefix of the same name.
                 let name = if start == key.len() { key } else { &key[start..] };

@@ -139,7 +139,8 @@ fn script(view: &View, nodes: &NodeMap<'_>) -> Script {
 /// Returns the writes that recreate an entry, or an empty vector if it cannot be recreated.
 fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<Operation> {
     let Some(node) = nodes.up.first().copied() else { return Vec::new() };
-    let (key, text) = (key.to_owned(), |value: &Json| value.0.get().to_owned());
+    let key = key.to_owned();
+    let text = |value: &Json| value.0.get().to_owned();
     match kind {
         Kind::Register => vec![Operation::Write { node, key, value: text(value) }],
         Kind::Counter => {
@@ -208,7 +209,8 @@ mod tests {
     }
 
     fn round_trip(at_us: u64, took_us: u64) -> [TraceRecord; 2] {
-        let (kind, cause) = (MessageKind::Summary, Cause::Round);
+        let kind = MessageKind::Summary;
+        let cause = Cause::Round;
         let sent = Event::Sent { to: Some(id("b")), number: 1, kind, bytes: 9, writes: 0, cause };
         let kind = MessageKind::InSync;
         let answer = Event::Received { from: id("b"), number: 2, kind, bytes: 9, news: false };
@@ -227,11 +229,14 @@ mod tests {
         assert!(text.contains("the default of"), "{text}");
 
         let mut set = entry("tags", 1);
-        (set.kind, set.value) = (Kind::Set, json!(["x", 2]).into());
+        set.kind = Kind::Set;
+        set.value = json!(["x", 2]).into();
         let mut conflict = entry("owner", 1);
-        (conflict.kind, conflict.value) = (Kind::MultiValue, json!(["ada", "bob"]).into());
+        conflict.kind = Kind::MultiValue;
+        conflict.value = json!(["ada", "bob"]).into();
         let mut crowded = entry("owners", 1);
-        (crowded.kind, crowded.value) = (Kind::MultiValue, json!(["ada", "bob", "cyd"]).into());
+        crowded.kind = Kind::MultiValue;
+        crowded.value = json!(["ada", "bob", "cyd"]).into();
         let mut counter = entry("visits", 7);
         counter.kind = Kind::Counter;
         let status = Box::new(view.status.as_deref().expect("the view should have a status").clone());

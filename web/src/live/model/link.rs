@@ -62,7 +62,8 @@ impl Link {
     pub fn parse(query: &str) -> Self {
         let value = |name| value(query, name).filter(|value| !value.is_empty()).map(decode);
         let view = value("view").and_then(|view| ViewKind::parse(&view));
-        let (key, member) = (value("key"), value("sel").and_then(|name| NodeId::new(&name).ok()));
+        let key = value("key");
+        let member = value("sel").and_then(|name| NodeId::new(&name).ok());
         let named = value("tab").and_then(|name| Tab::ALL.into_iter().find(|tab| tab.as_str() == name));
         let tab = named.unwrap_or(match view {
             Some(ViewKind::Table) => Tab::Nodes,

@@ -191,18 +191,19 @@ pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
 }
 
 fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> MemberRow {
-    let (seen, clock_us) = (&member.view, view.node_clock_us(now_ms));
+    let seen = &member.view;
+    let clock_us = view.node_clock_us(now_ms);
     // Extrapolate the waiting time between updates, but only while the dashboard is connected.
     let unanswered_ms = seen.unanswered_ms.map(|waited_ms| match view.is_current() {
         true => waited_ms + clock_us.saturating_sub(member.updated_us) / 1_000,
         false => waited_ms,
     });
-    let own = view.status.as_ref().filter(|_| seen.is_self);
+    let own = if seen.is_self { view.status.as_ref() } else { None };
     let health = Health::of(own.map_or(seen.status, |own| own.status), unanswered_ms);
     let report = view.queries.reports.get(&seen.id);
     let details =
         report.and_then(|report| report.details.as_ref()).filter(|known| known.generation == seen.generation);
-    let running = details.filter(|_| health.is_up());
+    let running = if health.is_up() { details } else { None };
     let queried = running.zip(report).map(|(Details { store, .. }, report)| StoreSample {
         at_us: clock_us.saturating_sub(now_ms.saturating_sub(report.at_ms) * 1_000),
         writes: store.version,
@@ -335,7 +336,8 @@ mod tests {
 
     #[test]
     fn queried_status_replaces_a_missing_or_older_report() {
-        let (old_us, new_us) = (5 * SECOND_US, 11 * SECOND_US);
+        let old_us = 5 * SECOND_US;
+        let new_us = 11 * SECOND_US;
         let members =
             vec![own("a"), member("b", Status::Alive), reported("c", 3, old_us), reported("d", 3, new_us)];
         let mut view = view(members);
@@ -344,8 +346,8 @@ mod tests {
             let mut json = serde_json::to_value(status(name, writes)).expect("a status serialises");
             json["generation"] = view.members.get(&id).expect("a member").view.generation.0.into();
             let report = view.queries.reports.or_default(id);
-            (report.details, report.at_ms) =
-                (Some(serde_json::from_value(json).expect("valid details")), 1_000);
+            report.details = Some(serde_json::from_value(json).expect("valid details"));
+            report.at_ms = 1_000;
         }
         let labels: Vec<_> = rows(&view, 1_000).iter().map(|row| row.sync.label()).collect();
         assert_eq!(labels, ["in sync", "in sync", "1 write behind", "2 writes behind"]);

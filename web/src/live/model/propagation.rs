@@ -67,7 +67,8 @@ impl Propagation {
 
     /// Returns the time from the write to its arrival on `member`, and the maximum error, in microseconds.
     pub fn delay_us(&self, member: &NodeId) -> Option<(u64, u64)> {
-        let (written, arrived) = (self.arrival(&self.write.0.node)?, self.arrival(member)?);
+        let written = self.arrival(&self.write.0.node)?;
+        let arrived = self.arrival(member)?;
         Some((arrived.at_us.saturating_sub(written.at_us), written.error_us + arrived.error_us))
     }
 

@@ -230,7 +230,8 @@ impl Queries {
             self.abandon(&|query| matches!(query, Query::Versions(_)));
         }
         let change = cluster.events.latest_change(demand.key);
-        let (write, tracked) = (change.and_then(|row| row.write.as_ref()), self.propagation.as_ref());
+        let write = change.and_then(|row| row.write.as_ref());
+        let tracked = self.propagation.as_ref();
         let is_held = !is_other_key && tracked.is_some_and(|current| now_ms < current.since_ms + hold_ms);
         if !is_held && write != tracked.map(|current| &current.write) {
             self.propagation = change.zip(write).map(|(row, write)| {

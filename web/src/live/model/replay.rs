@@ -128,12 +128,14 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     }
     // `believed` contains the members whose status changes in the trace. `links` counts the links to each
     // peer that the trace leaves open.
-    let (mut believed, mut links) = (Set::new(), Map::<&NodeId, u32>::new());
+    let mut believed = Set::new();
+    let mut links = Map::<&NodeId, u32>::new();
     let mut events = Vec::new();
     for record in &past.records {
         match &record.event {
             TraceEvent::Node(Event::Member { id, incarnation, was, .. }) if believed.insert(id.clone()) => {
-                let (id, incarnation) = (id.clone(), *incarnation);
+                let id = id.clone();
+                let incarnation = *incarnation;
                 events.extend(was.map(|status| Event::Member { id, incarnation, status, was: None }));
             }
             TraceEvent::Node(Event::LinkUp { peer, .. }) => *links.or_default(peer) += 1,
@@ -149,7 +151,8 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     }
     for view in &past.members {
         if !believed.contains(&view.id) {
-            let (id, incarnation) = (view.id.clone(), view.incarnation);
+            let id = view.id.clone();
+            let incarnation = view.incarnation;
             events.push(Event::Member { id, incarnation, status: view.status, was: None });
         }
         if view.linked && links.get(&&view.id).is_none_or(|open| *open == 0) {
@@ -228,7 +231,8 @@ mod tests {
         let facts =
             format!(r#","facts":{{"records":[{{"at":902400,"fact":{applied}}}],"evicted_us":900100}}"#);
         gathering.take(id("n3"), Ok(reply(&late, &facts)));
-        assert!(!gathering.is_done(TIMEOUT_MS - 1) && gathering.is_done(TIMEOUT_MS));
+        assert!(!gathering.is_done(TIMEOUT_MS - 1));
+        assert!(gathering.is_done(TIMEOUT_MS));
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 

@@ -227,8 +227,8 @@ impl View {
     /// that no longer applies.
     fn begin(&mut self, status: &StatusView, at_us: u64, now_ms: u64) {
         let before = self.status.as_deref().filter(|before| before.cluster == status.cluster);
-        let (is_same_cluster, is_same_node) =
-            (before.is_some(), before.is_some_and(|before| before.node == status.node));
+        let is_same_cluster = before.is_some();
+        let is_same_node = before.is_some_and(|before| before.node == status.node);
         if !is_same_node || before.is_some_and(|before| before.generation != status.generation) {
             let mut queries = std::mem::take(&mut self.queries);
             queries.lost_writes.on_switch(|key| self.entries_of(key).next().cloned());
@@ -263,7 +263,8 @@ impl View {
         entries: Vec<EntryView>,
         now_ms: u64,
     ) {
-        (self.updated_us, self.updated_ms) = (at_us, now_ms);
+        self.updated_us = at_us;
+        self.updated_ms = now_ms;
         self.rates.count(&status.totals, at_us);
         if self.write_counts.back().is_none_or(|(_, count)| *count != status.store.version) {
             self.write_counts.drain(..self.write_counts.len().saturating_sub(WRITE_COUNTS_MAX - 1));
@@ -299,8 +300,8 @@ impl View {
     /// Removes the members that the connected node has purged. Updates do not report purges, so this compares
     /// with the node's queried member list.
     fn remove_purged_members(&mut self) {
-        let (known, own) =
-            (self.known(), self.status.as_ref().and_then(|own| self.queries.reports.get(&own.node)));
+        let known = self.known();
+        let own = self.status.as_ref().and_then(|own| self.queries.reports.get(&own.node));
         if let Some(own) = own.filter(|own| own.statuses.len() == known && known < self.members.len()) {
             self.members.retain(|id, _| own.statuses.contains_key(id));
             self.queries.reports.retain(|id, _| self.members.contains_key(id));

@@ -113,7 +113,8 @@ impl Summary {
 pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
     let own = short(&rows.iter().find(|row| row.is_self)?.id);
     let nodes = || rows.iter().filter(|row| row.is_expected() && !row.is_browser_tab);
-    let (down, all) = (nodes().filter(|row| row.health == Health::Down).count(), nodes().count());
+    let down = nodes().filter(|row| row.health == Health::Down).count();
+    let all = nodes().count();
     (down > 1 && down * 2 >= all).then(|| {
         let text = format!(
             "They have stopped, or {own} is on the smaller side of a network partition. Writes do not cross a \
@@ -149,7 +150,8 @@ mod tests {
             let view = view(others, health.iter().map(|health| instance("a", "shop", *health)).collect());
             assert_eq!(Summary::new(&view, &rows(&view, 1_000)).status(), (severity, text.to_owned()));
         };
-        let (alive, down) = (("b", Status::Alive), ("c", Status::Down));
+        let alive = ("b", Status::Alive);
+        let down = ("c", Status::Down);
         check(&[], &[], Severity::Info, "Healthy · 1 node up");
         check(&[alive, ("l", Status::Left)], &[Check::Up], Severity::Info, "Healthy · 2 nodes in sync");
         check(&[alive], &[Check::Up, Check::Down], Severity::Warning, "shop is failing");
@@ -161,7 +163,8 @@ mod tests {
 
     #[test]
     fn disabled_gossip_is_a_problem() {
-        let (mut view, mut status) = (View::default(), status("a", 5));
+        let mut view = View::default();
+        let mut status = status("a", 5);
         status.tuning.fanout = 0;
         view.apply(snapshot(1, status, vec![own("a")]), 1_000);
         assert_eq!(
@@ -172,8 +175,10 @@ mod tests {
 
     #[test]
     fn settings_from_before_a_restart_are_ignored() {
-        let (mut view, mut status) = (view(&[("b", Status::Alive)], vec![]), status("b", 5));
-        (status.tuning.fanout, status.generation) = (0, member("b", Status::Alive).generation);
+        let mut view = view(&[("b", Status::Alive)], vec![]);
+        let mut status = status("b", 5);
+        status.tuning.fanout = 0;
+        status.generation = member("b", Status::Alive).generation;
         let details = serde_json::from_value(serde_json::to_value(status).unwrap()).unwrap();
         view.queries.reports.insert(id("b"), Report { details, ..Report::default() });
         let severity = |view: &View| Summary::new(view, &rows(view, 1_000)).status().0;
@@ -187,7 +192,8 @@ mod tests {
         let title = |others: &[(&str, Status)]| {
             partition_warning(&rows(&view(others, vec![]), 1_000)).map(|(title, _)| title)
         };
-        let (down, alive) = (Status::Down, Status::Alive);
+        let down = Status::Down;
+        let alive = Status::Alive;
         assert_eq!(title(&[("b", down)]), None);
         assert_eq!(title(&[("b", down), ("c", down), ("d", alive), ("e", alive)]), None);
         let half = title(&[("b", down), ("c", down), ("d", alive), ("e", Status::Left)]);

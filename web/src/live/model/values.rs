@@ -125,11 +125,15 @@ pub fn indented(value: &Json) -> Option<String> {
     if text.len() <= UNINDENTED_BYTES_MAX || !matches!(json_type(value), JsonType::Array | JsonType::Object) {
         return None;
     }
-    let (mut lines, mut depth, mut before) = (String::new(), 0_usize, ' ');
-    let (mut is_in_text, mut is_escaped) = (false, false);
+    let mut lines = String::new();
+    let mut depth = 0_usize;
+    let mut before = ' ';
+    let mut is_in_text = false;
+    let mut is_escaped = false;
     for letter in text.chars() {
         if !is_in_text {
-            let (opens, closes) = (matches!(before, '[' | '{'), matches!(letter, ']' | '}'));
+            let opens = matches!(before, '[' | '{');
+            let closes = matches!(letter, ']' | '}');
             depth = (depth + usize::from(opens)).saturating_sub(closes.into());
             if opens != closes || before == ',' {
                 lines += "\n";

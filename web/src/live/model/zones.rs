@@ -63,7 +63,9 @@ mod tests {
             0,
         );
         for (name, took_us) in [("b", 900_000), ("c", 80_000)] {
-            let (number, bytes, cause) = (1, 3, Cause::Answer);
+            let number = 1;
+            let bytes = 3;
+            let cause = Cause::Answer;
             let events = [
                 (
                     0,

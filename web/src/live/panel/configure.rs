@@ -56,7 +56,9 @@ impl Draft {
         for ((name, value), (_, old)) in self.values().into_iter().zip(before.values()) {
             if value != old || (name == "log" && self.is_log_edited && self.everywhere) {
                 changes.insert(name.to_owned(), value?);
-            } else if let Some(value) = current.get(name).filter(|_| self.everywhere) {
+            } else if let Some(value) = current.get(name)
+                && self.everywhere
+            {
                 changes.insert(name.to_owned(), value.clone());
             }
         }
@@ -108,7 +110,9 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
     };
     let before = Draft::new(&status.tuning, config.get("log").and_then(Value::as_str));
     let now = draft.get().as_ref().unwrap_or(&before).clone();
-    let (set_error, members, on_live) = (error.setter(), props.members.clone(), props.screen.on.clone());
+    let set_error = error.setter();
+    let members = props.members.clone();
+    let on_live = props.screen.on.clone();
     let on = Callback::from(move |message| {
         let mut now = draft.get().as_ref().unwrap_or(&before).clone();
         let count = if now.everywhere { members.len() } else { members.len().min(1) };

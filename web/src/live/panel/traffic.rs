@@ -23,7 +23,8 @@ pub(in crate::live) fn traffic(view: &View) -> Html {
 
 /// Renders the sent and received rates that `values` selects. Seconds that were not observed are gaps.
 fn chart(view: &View, name: &'static str, values: fn(Rates) -> [f64; 2], format: fn(f64) -> String) -> Html {
-    let (newest, count) = (view.rates.newest(), view.rates.seconds().len() as u64);
+    let newest = view.rates.newest();
+    let count = view.rates.seconds().len() as u64;
     let series = |index: usize, label, class| {
         // Omit the newest second, because it is incomplete and its rate would fluctuate.
         let seconds = ((newest + 1).saturating_sub(count)..newest).zip(view.rates.seconds());
@@ -41,7 +42,7 @@ fn chart(view: &View, name: &'static str, values: fn(Rates) -> [f64; 2], format:
         ..ChartData::default()
     };
     // Do not show the last rates before a disconnect as the current ones.
-    let now = view.rates.current().filter(|_| view.is_current());
+    let now = if view.is_current() { view.rates.current() } else { None };
     let [sent, received] = now.map_or_else(|| ["–".into(), "–".into()], |now| values(now).map(format));
     html! {
         <figure data-testid={format!("live-chart-{}", name.to_ascii_lowercase())}>

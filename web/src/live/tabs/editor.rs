@@ -44,15 +44,18 @@ struct State {
 pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     let state = use_latest(State::default);
     {
-        let (state, screen) = (state.clone(), Rc::clone(screen));
+        let state = state.clone();
+        let screen = Rc::clone(screen);
         use_effect(move || follow_selection(&state, &screen));
     }
     let edit = |edit: fn(&mut Draft, String, &View)| {
-        let (state, model) = (state.clone(), screen.model.clone());
+        let state = state.clone();
+        let model = screen.model.clone();
         Callback::from(move |text| {
             state.change(|state| {
                 edit(&mut state.draft, text, &model.borrow());
-                (state.draft.is_edited, state.error) = (true, None);
+                state.draft.is_edited = true;
+                state.error = None;
             });
         })
     };
@@ -77,7 +80,8 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
         })
     };
     let onsubmit = {
-        let (state, screen) = (state.clone(), Rc::clone(screen));
+        let state = state.clone();
+        let screen = Rc::clone(screen);
         Callback::from(move |event: SubmitEvent| {
             event.prevent_default();
             if screen.can_write {
@@ -87,7 +91,8 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let (State { draft, error, seen_request, .. }, view) = (&*state.get(), screen.view());
     // A double click or an auto-repeated Enter must not confirm a warning.
-    let (is_warned, is_multiline) = (error.is_some(), draft.operation == Operation::Set);
+    let is_warned = error.is_some();
+    let is_multiline = draft.operation == Operation::Set;
     let onkeydown = Callback::from(move |event: KeyboardEvent| {
         match is_warned && event.repeat() && event.key() == "Enter" {
             true => event.prevent_default(),
@@ -198,7 +203,8 @@ fn unsaved_changes(draft: &Draft) -> Html {
 fn submit(state: &Latest<State>, screen: &Screen) {
     let mut write = None;
     state.change(|state| {
-        let (view, draft) = (screen.view(), &mut state.draft);
+        let view = screen.view();
+        let draft = &mut state.draft;
         match draft.ttl_ms(&view, clock_ms()).and_then(|ttl_ms| Ok((draft.command(&view)?, ttl_ms))) {
             Ok(valid) => (write, state.error, state.is_saving) = (Some(valid), None, true),
             Err(error) => state.error = Some(error),
@@ -210,13 +216,14 @@ fn submit(state: &Latest<State>, screen: &Screen) {
 /// Loads the selected key, or its unsaved draft, when the selection changes. Reloads it when its value changes, unless
 /// the user has unsaved input. Selects a key that the editor has just written.
 fn follow_selection(state: &Latest<State>, screen: &Screen) {
-    let (view, key) = (screen.view(), &screen.link.key);
+    let view = screen.view();
+    let key = &screen.link.key;
     if screen.link.tab != Tab::Keys {
         return;
     }
     let latest = view.requests.iter().next().filter(|request| state.get().is_saving && !request.is_pending());
     if let Some(request) = latest {
-        let written = Some(request.command.key().to_owned()).filter(|_| request.is_done());
+        let written = if request.is_done() { Some(request.command.key().to_owned()) } else { None };
         // Keep any input that the user typed while the write was pending.
         let is_saved = |draft: &Draft| match &request.command {
             Command::Set { value, .. } | Command::Put { value, .. } => *value == draft.value(),
@@ -248,9 +255,11 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
                 if let Some(at) = state.set_aside.iter().position(|(other, _)| other == key) {
                     state.draft = state.set_aside.swap_remove(at).1;
                 }
-                (state.is_saving, state.seen_request) = (false, completed.map(|request| request.id));
+                state.is_saving = false;
+                state.seen_request = completed.map(|request| request.id);
             }
-            (state.error, state.loaded) = (None, current);
+            state.error = None;
+            state.loaded = current;
         });
     }
 }

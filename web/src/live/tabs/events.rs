@@ -39,7 +39,9 @@ fn EventTable(ScreenProps { screen }: &ScreenProps) -> Html {
     };
     let rows = paused.as_ref().unwrap_or(&view.events).newest(ROWS_MAX, &is_wanted);
     let toggle = |category: Category| {
-        let (mut next, shown, name) = (*shown, shown.clone(), category.as_str());
+        let mut next = *shown;
+        let shown = shown.clone();
+        let name = category.as_str();
         next[category as usize] ^= true;
         switch(
             name.into(),

@@ -19,7 +19,8 @@ const VERSIONS_MAX: usize = 50;
 
 #[component]
 pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
-    let (view, key) = (screen.view(), screen.link.key.clone().unwrap_or_default());
+    let view = screen.view();
+    let key = screen.link.key.clone().unwrap_or_default();
     let has_history = view.has_facts() && view.entries_of(&key).all(|entry| entry.kind == Kind::Register);
     let api = screen.admin_api().filter(|_| has_history).cloned();
     let history =
@@ -41,7 +42,8 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
             let shown_at =
                 versions.iter().position(|version| Some(&version.id) == selected.as_ref()).unwrap_or(0);
             let row = |(at, version): (usize, &VersionView)| {
-                let (select, id) = (selected.setter(), version.id.clone());
+                let select = selected.setter();
+                let id = version.id.clone();
                 html! {
                     <key={version.id.as_str()}>
                         <tr data-testid="live-version" class={(at == shown_at).then_some("is-open")}>
@@ -94,8 +96,8 @@ fn previous(versions: &[VersionView], at: usize) -> Option<&VersionView> {
 
 fn rollback(screen: &Screen, version: &VersionView, current: &VersionView, at: usize) -> Html {
     let Some(api) = screen.admin_api().cloned() else { return Html::default() };
-    let (route, body) =
-        (format!("rollback/keys/{}", segment(&version.key)), json!({ "version": version.id }));
+    let route = format!("rollback/keys/{}", segment(&version.key));
+    let body = json!({ "version": version.id });
     let action = Callback::from(move |done| api.send("POST", &route, Some(body.clone()), done));
     let question =
         format!("Roll back {} to {}?", shown_key(&version.key), when(version.at_us, screen.now_us));

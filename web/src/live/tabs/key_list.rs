@@ -68,7 +68,8 @@ pub(super) fn KeyList(KeyListProps { model, link, on, .. }: &KeyListProps) -> Ht
             .collect(),
     };
     let line = |line: &Line<'_>| {
-        let (style, path) = (format!("--depth:{}", line.depth.min(8)), line.path.to_owned());
+        let style = format!("--depth:{}", line.depth.min(8));
+        let path = line.path.to_owned();
         match line.item {
             Item::Prefix { count, is_open } => {
                 let toggled = toggled.clone();

@@ -26,8 +26,9 @@ const PARTS_MAX: usize = 200;
 /// Renders the tab. It stays mounted while it is hidden, so that it keeps unsaved input.
 #[component]
 pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
-    let (view, is_shown) = (screen.view(), screen.link.tab == Tab::Keys);
-    let key = screen.link.key.as_deref().filter(|_| is_shown);
+    let view = screen.view();
+    let is_shown = screen.link.tab == Tab::Keys;
+    let key = if is_shown { screen.link.key.as_deref() } else { None };
     let is_reserved = key.is_some_and(|key| key.starts_with(RESERVED_PREFIX));
     let is_hidden = is_reserved || key.is_some_and(|key| !screen.claims.covers(key));
     html! {
@@ -47,7 +48,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     }
                     <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
-                if let Some(key) = key.filter(|_| !is_hidden) {
+                if let Some(key) = key && !is_hidden {
                     <KeyVersions screen={Rc::clone(screen)} />
                     { replication(screen, key) }
                 }
@@ -67,7 +68,8 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
         .filter(|entry| entry.kind != Kind::Counter)
         .map(|entry| entry.value.0.get())
         .collect();
-    let (on, command) = (screen.on.clone(), Command::Delete { key: key.to_owned() });
+    let on = screen.on.clone();
+    let command = Command::Delete { key: key.to_owned() };
     let action = Callback::from(move |done: Done| {
         on.emit(Msg::Write((command.clone(), None)));
         done.emit(Ok(String::new()));
@@ -96,7 +98,9 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
         html! { <Button {label} {testid} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
     };
     let part = |(at, value): (usize, &Json)| {
-        let (key, copy, testid) = (entry.key.clone(), value.clone(), format!("live-part-{at}"));
+        let key = entry.key.clone();
+        let copy = value.clone();
+        let testid = format!("live-part-{at}");
         let action = match is_conflict {
             true => button("Keep", testid, Command::Put { key, value: copy }),
             false => button("Remove", testid, Command::Remove { key, element: copy }),

@@ -24,7 +24,8 @@ pub(super) fn matrix(screen: &Screen) -> Html {
     let mut columns: Vec<&NodeId> = known.into_iter().collect();
     columns.retain(|id| screen.closed_tabs.iter().all(|tab| tab.id != **id));
     let disputed = disputed(&reports, &columns);
-    let (summary, is_cut) = (summary(&reports, &disputed), columns.len() > SIZE_MAX);
+    let summary = summary(&reports, &disputed);
+    let is_cut = columns.len() > SIZE_MAX;
     // If not all members fit, show those that the others disagree about first, and then those that are not up.
     sort_by(&mut columns, |a, b| {
         let is_up = |id: &NodeId| view.members.get(id).is_some_and(|member| member.view.status.is_active());
@@ -101,7 +102,8 @@ mod tests {
 
     /// Summarises the reports of `a`, `b` and so on. Each is the status of `x`, and whether the query failed.
     fn summarise(reports: &[(Option<Status>, bool)]) -> String {
-        let (names, x) = (["a", "b", "c"].map(id), id("x"));
+        let names = ["a", "b", "c"].map(id);
+        let x = id("x");
         let report = |&(status, has_failed): &(Option<Status>, bool)| Report {
             statuses: status.map(|status| (x.clone(), status)).into_iter().collect(),
             error: has_failed.then(|| "timeout".to_owned()),

@@ -77,8 +77,9 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
     };
     let can_leave = row.address.is_some() && row.health.is_up();
     let leave = if can_leave { leave_route.and_then(|route| request("POST", route)) } else { None };
-    let forget = request("DELETE", member).filter(|_| matches!(row.health, Health::Down | Health::Left));
-    let forget = forget.filter(|_| !is_forgotten(row, &screen.view()));
+    let forget =
+        if matches!(row.health, Health::Down | Health::Left) { request("DELETE", member) } else { None };
+    let forget = if !is_forgotten(row, &screen.view()) { forget } else { None };
     html! {
         <>
             if let Some(address) = row.address.clone() && !row.is_self && row.health != Health::Left {
@@ -100,7 +101,7 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
 }
 
 fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
-    let own = view.status.as_ref().filter(|_| row.is_self);
+    let own = if row.is_self { view.status.as_ref() } else { None };
     let report = view.members.get(&row.id).and_then(|member| member.view.report.as_ref());
     let counters = own
         .map(|own| (own.store.version, own.totals.sent_messages, own.totals.sent_bytes, own.totals.throttled))

@@ -47,10 +47,12 @@ impl LostWrites {
                 continue;
             };
             let tracked = self.0.or_default(writer.clone());
-            (tracked.is_former, tracked.received) = (false, None);
+            tracked.is_former = false;
+            tracked.received = None;
             tracked.writes.retain(|write| write.key != key.as_str());
             tracked.writes.drain(..tracked.writes.len().saturating_sub(WRITES_MAX - 1));
-            let (key, at_us) = (key.to_string(), record.at.as_micros());
+            let key = key.to_string();
+            let at_us = record.at.as_micros();
             tracked.writes.push_back(Write { sequence: *sequence, key, at_us, entry: None });
         }
     }

@@ -23,7 +23,8 @@ impl LostWrites {
         let warning = |(writer, tracked): (&Writer, &Tracked)| {
             let (count, _) =
                 tracked.received.filter(|(_, since_ms)| now_ms.saturating_sub(*since_ms) >= GRACE_MS)?;
-            let (node, own) = (&writer.node, view.node()?);
+            let node = &writer.node;
+            let own = view.node()?;
             let member = view.members.get(node).map(|member| &member.view);
             let has_restarted = member.is_some_and(|member| member.generation > writer.generation);
             if !has_restarted && member.is_some_and(|member| member.status == Status::Alive) {
@@ -97,7 +98,8 @@ mod tests {
     fn written() -> View {
         let mut view = View::default();
         view.apply(holding(status("a", 4), own("a"), &[("old", 1), ("color", 5), ("port", 5)]), 0);
-        let (write, delete) = (ChangeCause::Write, ChangeCause::Delete);
+        let write = ChangeCause::Write;
+        let delete = ChangeCause::Delete;
         let changes = [("old", write, 1), ("deleted", delete, 2), ("color", write, 3), ("port", write, 4)];
         view.apply_facts(&FactList::new(
             changes.map(|(key, cause, number)| change(5, key, cause, "a", number)).into(),

@@ -25,8 +25,8 @@ impl Replicas {
     /// Summarises how many active members have the connected node's version.
     pub fn summary(&self, view: &View) -> String {
         let active = || view.members().filter(|member| member.status.is_active());
-        let (same, all) =
-            (active().filter(|member| self.of(view, member) == Replica::Same).count(), active().count());
+        let same = active().filter(|member| self.of(view, member) == Replica::Same).count();
+        let all = active().count();
         let what = if view.entries_of(&self.key).next().is_some() { "this version" } else { "no value" };
         format!("{same} of {all} active nodes {} {what}", if same == 1 { "has" } else { "have" })
     }
