@@ -139,7 +139,8 @@ fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
 }
 
 fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
-    let (discs, layout) = cluster.zones.lay_out(size);
+    let (discs, layout) =
+        if cluster.observer.is_some() { cluster.zones.fill(size) } else { cluster.zones.lay_out(size) };
     // The node to which the dashboard is connected has a circle around it, so move the labels down to clear
     // the circle.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };

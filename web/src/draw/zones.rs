@@ -9,6 +9,9 @@ const GOLDEN_ANGLE: f32 = 2.399_963;
 /// The diameter of a zone's disc, as a fraction of the canvas space available to that zone.
 const SPAN: f32 = 0.66;
 
+/// Total height of the captions above and below a disc.
+const CAPTIONS_PX: f32 = 44.0;
+
 /// Minimum distance between a node and the canvas edge.
 const EDGE_PX: f32 = 28.0;
 
@@ -42,13 +45,27 @@ pub struct Discs {
 }
 
 impl Zones {
-    pub fn lay_out(&self, (width, height): (f32, f32)) -> (Discs, Layout) {
+    /// Lays out the zones with space for outliers around each disc.
+    pub fn lay_out(&self, size: (f32, f32)) -> (Discs, Layout) {
+        self.lay_out_with(size, |width, height| width.min(height) * SPAN)
+    }
+
+    /// Lays out the zones with discs as large as their captions allow.
+    pub fn fill(&self, size: (f32, f32)) -> (Discs, Layout) {
+        self.lay_out_with(size, |width, height| {
+            (width * 0.9).min(height - CAPTIONS_PX).max(width.min(height) / 2.0)
+        })
+    }
+
+    /// `diameter` returns the size of a disc for the width and height that are available to its zone.
+    fn lay_out_with(&self, (width, height): (f32, f32), diameter: fn(f32, f32) -> f32) -> (Discs, Layout) {
         let Self { titles, of_nodes: zones, outliers } = self;
         let cell =
             |columns: usize| (width / columns as f32, height / titles.len().div_ceil(columns).max(1) as f32);
-        let side = |columns: &usize| cell(*columns).0.min(cell(*columns).1);
+        let side = |columns: &usize| diameter(cell(*columns).0, cell(*columns).1);
         let columns = (1..=titles.len()).max_by(|a, b| side(a).total_cmp(&side(b))).unwrap_or(1);
-        let ((across, down), radius) = (cell(columns), side(&columns) * SPAN / 2.0);
+        let (across, down) = cell(columns);
+        let radius = side(&columns) / 2.0;
         let center = |at: usize| {
             Point::new(across * ((at % columns) as f32 + 0.5), down * ((at / columns) as f32 + 0.5))
         };

@@ -1,10 +1,14 @@
 //! Sharing and export from the Live view.
 
-use super::page::{cluster_page, open_tab, set_in_page, wait_for_element, wait_for_members};
+use super::page::{
+    PATIENT, Stopped, cluster_page, open_tab, pid, set_in_page, wait_for_element, wait_for_members,
+    wait_for_script, wait_for_text,
+};
 use crate::lab::page::{Downloads, click};
 use crate::page_checks::{check, with_axe};
 use rumormill_core::{TraceEvent, TraceRecord};
-use serde_json::Value;
+use rumormill_e2e::{Browser, Cluster};
+use serde_json::{Value, json};
 use std::fs;
 
 #[tokio::test]
@@ -55,4 +59,21 @@ async fn link_picture_tables_and_recording_are_exported() {
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
     assert!(picture.starts_with(b"\x89PNG") && picture.len() > 2_000, "{} bytes", picture.len());
     browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn incomplete_recording_names_the_missing_member_and_can_be_repeated() {
+    let cluster = Cluster::demo(2, &[&["--processes"], &PATIENT[..]].concat()).await;
+    let browser = Browser::start().await;
+    browser.open(&cluster.url(0)).await;
+    wait_for_text(&browser, "live-figure-nodes", &["2 of 2"]).await;
+    let frozen = Stopped::new(&pid(&cluster, 1).await);
+    let is_in_replay = "return location.hash.startsWith('#/replay')";
+    click(&browser, "live-replay").await;
+    wait_for_script(&browser, is_in_replay, json!(true)).await;
+    drop(frozen);
+    browser.client().back().await.expect("failed to navigate back");
+    wait_for_text(&browser, "live-unrecorded", &["no trace from n2"]).await;
+    click(&browser, "live-record-again").await;
+    wait_for_script(&browser, is_in_replay, json!(true)).await;
 }

@@ -136,9 +136,12 @@ async fn partition_is_one_incident_on_each_side() {
     run(&nodes[0], "set owner west");
     run(&nodes[3], "set owner east");
     // The second URL differs only in its fragment, and names a node that the first node cannot reach.
-    for (node, title) in [(0, "2 nodes unreachable"), (3, "3 nodes unreachable")] {
-        browser.open(&format!("{}#/live?node={}", nodes[0].url(), proxies[node])).await;
-        wait_for_connected_node(&browser, NAMES[node]).await;
+    for (address, name, title) in [
+        (nodes[0].address(), "west-1", "2 nodes unreachable"),
+        (&proxies[3], "east-1", "3 nodes unreachable"),
+    ] {
+        browser.open(&format!("{}#/live?node={address}", nodes[0].url())).await;
+        wait_for_connected_node(&browser, name).await;
         wait_for_text(&browser, "status-chip", &[title]).await;
         wait_for_row(&browser, OPEN, &[title, "Since "]).await;
         wait_for_count(&browser, OPEN, 1).await;

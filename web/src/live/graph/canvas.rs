@@ -9,6 +9,7 @@ use crate::browser::{Listener, canvas::place_of, page};
 use crate::draw::nodes::WriteState;
 use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
 use crate::live::model::flash::{Flash, TRAVEL_MS};
+use crate::live::model::link::Tab;
 use crate::live::model::members::MemberRow;
 use crate::live::model::zones;
 use crate::live::msg;
@@ -169,12 +170,20 @@ impl Graph {
         if *kind == ViewKind::Zones {
             cluster.zones = zones::groups(&view, &screen.rows);
         }
+        // Overview has no space for round-trip times, and a few scattered names would only hide nodes.
+        let is_compact = *kind == ViewKind::Zones && screen.link.tab == Tab::Overview;
+        if is_compact {
+            cluster.zones.titles.iter_mut().for_each(|[_, below]| below.clear());
+        }
         self.connections.clone_from(&cluster.connections);
         if screen.rows.len() > MESH_MAX {
             cluster.connections.clear();
         }
         self.fills = screen.rows.iter().map(|row| fill(row, screen, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
+        if is_compact && self.figure.names.len() < screen.rows.len() * 3 / 4 {
+            self.figure.names.clear();
+        }
         self.is_changed = true;
     }
 

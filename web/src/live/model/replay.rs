@@ -277,4 +277,11 @@ mod tests {
         gathering.take(id("n1"), Err("the node is too old".to_owned()));
         assert_eq!(gathering.recording("demo", &id("n1")).unwrap_err(), "the node is too old");
     }
+
+    #[test]
+    fn failed_and_unresponsive_members_are_missing() {
+        let mut gathering = Gathering::new(["a", "b"].map(id), 0);
+        gathering.take(id("a"), Err("timeout".to_owned()));
+        assert_eq!(gathering.missing(), ["a", "b"].map(id));
+    }
 }

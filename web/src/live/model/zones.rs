@@ -34,11 +34,12 @@ pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
             view.queryable().filter(|member| zone(member, view) == *name).map(|member| &member.id).collect();
         let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
         let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());
-        let name = if name.is_empty() { "no zone" } else { name };
-        [
-            format!("{name}, {count}"),
-            round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default(),
-        ]
+        let caption = match *name {
+            "" if names.len() == 1 => count,
+            "" => format!("no zone, {count}"),
+            name => format!("{name}, {count}"),
+        };
+        [caption, round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default()]
     };
     let zones = rows.iter().map(|row| names.partition_point(|name| *name < row.zone.as_str()));
     Zones { titles: names.iter().map(title).collect(), of_nodes: zones.collect(), outliers: Vec::new() }

@@ -77,9 +77,8 @@ fn actions(screen: &Screen, row: &MemberRow) -> Html {
     };
     let can_leave = row.address.is_some() && row.health.is_up();
     let leave = if can_leave { leave_route.and_then(|route| request("POST", route)) } else { None };
-    let forget =
-        if matches!(row.health, Health::Down | Health::Left) { request("DELETE", member) } else { None };
-    let forget = if !is_forgotten(row, &screen.view()) { forget } else { None };
+    let can_forget = matches!(row.health, Health::Down | Health::Left) && !is_forgotten(row, &screen.view());
+    let forget = if can_forget { request("DELETE", member) } else { None };
     html! {
         <>
             if let Some(address) = row.address.clone() && !row.is_self && row.health != Health::Left {
