@@ -93,7 +93,7 @@ fn run(node: &Server, command: &str) -> String {
     shell(&format!("rumormill {command} --insecure --url {}", node.url()))
 }
 
-async fn wait_for_members(nodes: &[Server], wanted: &str) {
+async fn wait_for_status(nodes: &[Server], wanted: &str) {
     for node in nodes {
         until(wanted, 3 * LIMIT, async || run(node, "status").contains(wanted).then_some(())).await;
     }
@@ -128,11 +128,14 @@ async fn partition_is_one_incident_on_each_side() {
         nodes.push(Server::node(&target, &arguments).await);
     }
     let browser = Browser::start().await;
-    wait_for_members(&nodes, "5 alive").await;
+    wait_for_status(&nodes, "5 alive").await;
+    // Sides without common data could be taken for separate clusters.
+    run(&nodes[0], "set owner none");
+    wait_for_status(&nodes, "1 entries").await;
 
     is_partitioned.store(true, Ordering::Relaxed);
-    wait_for_members(&nodes[..3], "3 alive, 2 down").await;
-    wait_for_members(&nodes[3..], "2 alive, 3 down").await;
+    wait_for_status(&nodes[..3], "3 alive, 2 down").await;
+    wait_for_status(&nodes[3..], "2 alive, 3 down").await;
     run(&nodes[0], "set owner west");
     run(&nodes[3], "set owner east");
     // The second URL differs only in its fragment, and names a node that the first node cannot reach.
@@ -149,7 +152,7 @@ async fn partition_is_one_incident_on_each_side() {
     wait_for_text(&browser, "live-node", &["west-1 (unreachable)"]).await;
 
     is_partitioned.store(false, Ordering::Relaxed);
-    wait_for_members(&nodes, "5 alive").await;
+    wait_for_status(&nodes, "5 alive").await;
     for node in [3, 0] {
         browser.open(&nodes[node].url()).await;
         open_tab(&browser, "events").await;

@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::live::fixtures::{entry, id, member, own, snapshot, status, update};
 use crate::live::model::requests::Outcome;

@@ -6,7 +6,7 @@ use super::connect;
 use crate::args::DashboardArgs;
 use crate::support::exit::Exit;
 use crate::support::output::print;
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use rumormill_api::{CodeView, NamedCodeBody, Role};
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::trust::Claims;
@@ -16,7 +16,9 @@ use std::time::Duration;
 
 pub(crate) async fn run(args: DashboardArgs) -> anyhow::Result<()> {
     if let Some(name) = &args.name {
-        Claims::new(args.role).named(name).context("invalid --name").map_err(Exit::usage)?;
+        Claims::new(args.role)
+            .named(name)
+            .map_err(|error| Exit::usage(format!("invalid --name: {error}")))?;
     }
     let client = connect::client(&args.target)?;
     let link = link(&client, args.role, args.name.clone(), None).await.map_err(connect::explain)?;
