@@ -9,6 +9,7 @@ use crate::{
     compare::Compare,
     lab::{Lab, LabInput, model::story},
     live::{Link, Live, dial::credentials},
+    replay::Replay,
     route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
@@ -264,10 +265,10 @@ impl App {
         let on_cluster = link.callback(|cluster| Msg::ToLab(LabInput::Cluster(cluster)));
         let content = match section {
             Section::Lab => html! {
-                <Lab {active} {is_dark} {query} {on_query} {on_run} input={self.input.clone()} />
+                <Lab {active} {is_dark} {query} {on_query} input={self.input.clone()} />
             },
             Section::Replay => html! {
-                <Lab {active} {is_dark} {query} {on_query} {on_run} is_replay=true file={self.dropped.clone()} />
+                <Replay {active} {is_dark} {query} {on_query} {on_run} file={self.dropped.clone()} />
             },
             Section::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
             Section::Live => html! {

@@ -17,9 +17,11 @@ pub mod protocol;
 pub mod handoff;
 pub mod worker;
 pub mod ui;
+pub mod viewer;
 
 pub mod compare;
 pub mod lab;
+pub mod replay;
 pub mod live;
 pub mod app;
 #[cfg(test)]

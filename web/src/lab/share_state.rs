@@ -3,6 +3,7 @@
 use crate::browser::Background;
 use crate::protocol::Record;
 use crate::ui::share::{Copied, Intent};
+use crate::viewer::export;
 use std::rc::Rc;
 use yew::AttrValue;
 
@@ -24,7 +25,7 @@ pub(super) struct Sharing {
 
 impl Sharing {
     pub(super) fn unready(&self) -> Option<&'static str> {
-        self.record.is_none().then_some("Preparing the export")
+        export::unavailable(self.record.as_deref())
     }
 
     /// Records that the simulation could not be replayed for export. A hash of its event trace that was

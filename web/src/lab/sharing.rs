@@ -2,21 +2,17 @@
 //! replays them in a separate worker to compute the event trace and its hash.
 
 use super::component::{Lab, Msg};
-use super::csv::curve;
-use super::model::action::{Action, ViewKind};
-use super::panel::node_table::NODE_FIELDS;
 use super::share_state::{ShareMsg, Sharing};
 use crate::browser::{Background, Job, files, page};
-use crate::draw::palette::Palette;
 use crate::format::{group, seconds};
 use crate::lab::link::{self, LINK_CHARS_MAX, Shared};
 use crate::lab::scenario_file;
-use crate::protocol::{self, Command, Report};
-use crate::protocol::{Record, Replayed};
+use crate::protocol::{self, PlaybackCommand, Record, Replayed, Report, ReportOptions, Request, SimCommand};
 use crate::route::{Route, Section};
-use crate::ui::csv;
 use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use crate::ui::{Dialog, Notice, Tone};
+use crate::viewer::export;
+use crate::viewer::model::action::ViewAction;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -28,14 +24,14 @@ impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {
         match message {
             ShareMsg::Intent(Intent::Open) => {
-                self.dispatch(Action::Pause);
+                self.dispatch(ViewAction::Pause.into());
                 self.sharing = Some(Sharing::default());
-                self.send(vec![Command::Record]);
+                self.send(vec![PlaybackCommand::Record.into()]);
             }
             ShareMsg::Intent(Intent::Close) => self.sharing = None,
             ShareMsg::Intent(Intent::Copy(field)) => self.copy(ctx, field),
             ShareMsg::Intent(Intent::Save(Export::Trace)) => self.rerun(ctx, true),
-            ShareMsg::Intent(Intent::Save(export)) => self.save(ctx, export),
+            ShareMsg::Intent(Intent::Save(export)) => self.save(export),
             ShareMsg::Replayed(bytes) => self.on_replayed(&bytes),
             ShareMsg::Failed(why) => {
                 if let Some(sharing) = &mut self.sharing {
@@ -56,17 +52,8 @@ impl Lab {
     /// Builds the shareable URL from the exported simulation in `record`, and starts computing the hash of
     /// its event trace.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
-        let view = self.view.borrow();
-        if view.replay.is_some() {
-            drop(view);
-            if let Some(sharing) = &mut self.sharing {
-                sharing.record = Some(Rc::new(record));
-            }
-            return;
-        }
-        let shared = Shared { recipe: view.recipe(), acts: record.log.clone(), at_us: record.now_us };
-        let query = link::write(&shared).map(|query| view.view_query().write(&query));
-        drop(view);
+        let shared = Shared { recipe: self.sim.recipe(), acts: record.log.clone(), at_us: record.now_us };
+        let query = link::write(&shared).map(|query| self.sim.viewer.view_query().write(&query));
         let Some(sharing) = &mut self.sharing else { return };
         match query {
             Ok(query) => {
@@ -89,7 +76,7 @@ impl Lab {
 
     /// Replays the simulation in a separate background worker to compute its event trace and hash.
     fn rerun(&mut self, ctx: &Context<Self>, with_lines: bool) {
-        let scenario = self.view.borrow().recipe().setup.scenario();
+        let scenario = self.sim.recipe().setup.scenario();
         let Some(sharing) = &mut self.sharing else { return };
         let (Some(record), Ok(scenario)) = (&sharing.record, scenario) else { return };
         let on_bytes = ctx.link().callback(|bytes| Msg::Share(ShareMsg::Replayed(bytes)));
@@ -102,8 +89,8 @@ impl Lab {
         match spawned {
             Ok(background) => {
                 let (script, to_us) = (record.log.clone(), record.now_us);
-                let command = Command::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
-                background.send(&protocol::encode(&command));
+                let command = SimCommand::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
+                background.send(&protocol::encode(&Request::new(command, ReportOptions::default())));
                 (sharing.background, sharing.tracing) = (Some(background), with_lines);
             }
             Err(error) => {
@@ -139,20 +126,12 @@ impl Lab {
         }
     }
 
-    fn save(&mut self, ctx: &Context<Self>, export: Export) {
+    fn save(&mut self, export: Export) {
         let Some(sharing) = &self.sharing else { return };
         let Some(record) = &sharing.record else { return };
         let saved = match export {
-            Export::Picture => {
-                let ground = Palette::of(ctx.props().is_dark).ground;
-                files::save_picture(&self.file("png"), &self.canvas_set.canvases.each_ref(), ground)
-            }
-            Export::Curve => {
-                let text = curve(self.view.borrow().series.samples());
-                files::save(&self.file("curve.csv"), "text/csv", &text)
-            }
-            Export::Nodes => {
-                files::save(&self.file("nodes.csv"), "text/csv", &csv::table(NODE_FIELDS, &record.rows))
+            Export::Picture | Export::Curve | Export::Nodes => {
+                export::save(export, &self.file_stem(), record, &self.sim.viewer, &self.driver)
             }
             Export::Scenario => {
                 let hash = match &sharing.hash {
@@ -182,12 +161,12 @@ impl Lab {
 
     /// Returns the name for a file exported from the current simulation, with the extension `ending`.
     fn file(&self, ending: &str) -> String {
-        let view = self.view.borrow();
-        if view.replay.is_some() {
-            return format!("rumormill-replay.{ending}");
-        }
-        let seed = view.scenario.as_ref().map_or(0, |scenario| scenario.seed);
-        format!("rumormill-lab-{seed}.{ending}")
+        format!("{}.{ending}", self.file_stem())
+    }
+
+    fn file_stem(&self) -> String {
+        let seed = self.sim.viewer.scenario().map_or(0, |scenario| scenario.seed);
+        format!("rumormill-lab-{seed}")
     }
 
     fn command(&self) -> String {
@@ -196,29 +175,17 @@ impl Lab {
 
     pub(super) fn share_dialog(&self, ctx: &Context<Self>) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let view = self.view.borrow();
         let on = ctx.link().callback(|intent| Msg::Share(ShareMsg::Intent(intent)));
-        let (is_run, unready) = (view.replay.is_none(), sharing.unready());
-        let no_picture = (view.view_kind == ViewKind::Table).then_some("Use “Nodes” to export the table");
-        let mut hint = "Image: the current view as PNG. Chart and nodes: CSV.".to_owned();
-        let mut files = vec![
-            (Export::Picture, "Image", "save-picture", no_picture.or(unready)),
-            (Export::Curve, "Chart", "save-curve", unready),
-            (Export::Nodes, "Nodes", "save-nodes", unready),
-        ];
-        if is_run {
-            hint += " Recording: all events as JSON Lines, for Replay.";
-            files.push(match sharing.tracing {
-                true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
-                false => (Export::Trace, "Recording", "save-trace", unready),
-            });
-        }
+        let hint = format!("{} Recording: all events as JSON Lines, for Replay.", export::HINT);
+        let mut files = export::offers(&self.sim.viewer, sharing.record.as_deref());
+        files.push(match sharing.tracing {
+            true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
+            false => (Export::Trace, "Recording", "save-trace", sharing.unready()),
+        });
         html! {
-            <Dialog title={if is_run { "Share and export" } else { "Export" }} testid="share" onclose={on.reform(|()| Intent::Close)}>
-                if is_run {
-                    { link_part(sharing, view.now_us, &on) }
-                    { command_part(sharing, self.command(), &on) }
-                }
+            <Dialog title="Share and export" testid="share" onclose={on.reform(|()| Intent::Close)}>
+                { link_part(sharing, self.sim.viewer.latest.now_us, &on) }
+                { command_part(sharing, self.command(), &on) }
                 { part("Files", &hint, offers(&files, sharing.unsaved.as_ref(), &on)) }
             </Dialog>
         }

@@ -1,4 +1,4 @@
-//! The protocol between the UI and the simulation worker. The worker responds to each `Command` with one
+//! The protocol between the UI and a worker. The worker responds to each `Request` with one
 //! `Report`, and both are encoded with postcard. Times are microseconds of simulated time.
 
 use crate::protocol::frame::{Frame, Row};
@@ -29,9 +29,59 @@ pub struct Replayed {
     pub lines: String,
 }
 
-/// A command from the UI to the worker.
+/// A message from the UI to a worker.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Request {
+    pub command: Command,
+    /// The data to include if the response is a [`Frame`].
+    pub options: ReportOptions,
+}
+
+impl Request {
+    pub fn new(command: impl Into<Command>, options: ReportOptions) -> Self {
+        Self { command: command.into(), options }
+    }
+}
+
+/// A command for a worker. A worker responds with [`Report::Rejected`] to a command that it cannot execute.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
+    Playback(PlaybackCommand),
+    Simulation(SimCommand),
+    /// Opens a recording, replacing the previous one.
+    Open {
+        /// A number that identifies this recording. The worker returns it in each `Frame`.
+        run: u32,
+        name: String,
+        bytes: Vec<u8>,
+    },
+}
+
+/// A command that applies to both simulations and recordings.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum PlaybackCommand {
+    /// Advances playback towards `to_us`. The worker stops early if it exceeds its time or event
+    /// budget.
+    Advance {
+        /// The simulated time to reach, in microseconds.
+        to_us: u64,
+    },
+    /// Advances playback by one event.
+    Step,
+    /// Rewinds playback by one event.
+    StepBack,
+    /// Jumps to `to_us` in the run's current history. If the worker exceeds its time budget first, the UI
+    /// continues with [`PlaybackCommand::Advance`].
+    Seek { to_us: u64 },
+    /// Reports the current state without changing it.
+    Report,
+    /// Requests the data for export.
+    Record,
+}
+
+/// A command that only the simulation worker executes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum SimCommand {
     /// Starts a simulation run, replacing the previous one.
     Start {
         /// A number that identifies this simulation. The worker returns it in each `Frame`, so that the UI
@@ -46,51 +96,20 @@ pub enum Command {
         script: Vec<(u64, Operation)>,
         /// Whether the worker keeps snapshots of the simulation, so that the user can seek backwards.
         goes_back: bool,
-        look: ReportOptions,
-    },
-    /// Advances the simulation towards `to_us`. The worker stops early if it exceeds its time or event
-    /// budget.
-    Advance {
-        /// The simulated time to reach, in microseconds.
-        to_us: u64,
-        look: ReportOptions,
-    },
-    /// Advances the simulation by one event.
-    Step {
-        look: ReportOptions,
-    },
-    /// Rewinds the simulation by one event.
-    StepBack {
-        look: ReportOptions,
-    },
-    /// Jumps to `to_us` in the run's current history. If the worker exceeds its time budget first, the UI
-    /// continues with [`Command::Advance`].
-    Seek {
-        to_us: u64,
-        look: ReportOptions,
     },
     /// Starts a new branch (an alternative history) from the current state, without applying an operation.
-    Fork {
-        look: ReportOptions,
-    },
+    Fork,
     /// Switches to another of the simulation's alternative histories. The simulated time stays the same
     /// unless that history ends earlier.
-    Switch {
-        branch: u32,
-        look: ReportOptions,
-    },
+    Switch { branch: u32 },
     /// Applies operations at the current simulated time. If the simulation has been rewound, this starts an
     /// alternative history.
     Do {
         /// The operations to apply, in order.
         operations: Vec<Operation>,
-        look: ReportOptions,
     },
     /// Discards most simulation snapshots to release memory while the Lab is hidden.
-    Rest {
-        look: ReportOptions,
-    },
-    ReportOptions(ReportOptions),
+    Rest,
     /// Simulates a named scenario, independently of the current simulation, and reports the hash of its event
     /// trace.
     TraceHash {
@@ -98,15 +117,6 @@ pub enum Command {
         id: u32,
         name: String,
     },
-    /// Opens a recording, replacing the previous one.
-    Open {
-        /// A number that identifies this recording. The worker returns it in each `Frame`.
-        run: u32,
-        name: String,
-        bytes: Vec<u8>,
-    },
-    /// Requests the current simulation's data for export.
-    Record,
     /// Replays a simulation up to `to_us` to compute its event trace and hash. The current simulation is not
     /// affected.
     Rerun {
@@ -120,6 +130,18 @@ pub enum Command {
         /// Whether to return the trace in addition to its hash.
         with_lines: bool,
     },
+}
+
+impl From<PlaybackCommand> for Command {
+    fn from(command: PlaybackCommand) -> Self {
+        Self::Playback(command)
+    }
+}
+
+impl From<SimCommand> for Command {
+    fn from(command: SimCommand) -> Self {
+        Self::Simulation(command)
+    }
 }
 
 /// Selects which optional data the worker includes in its report to the UI.
@@ -179,11 +201,11 @@ pub const WRITES_MAX: u32 = 8;
 pub enum Report {
     /// The cluster's state after the command was executed.
     Frame(Box<Frame>),
-    /// The new simulation failed to start for the given reason. The previous one is unchanged.
-    NotStarted(String),
-    /// No simulation run has been started yet.
+    /// The command was rejected for the given reason. The worker's state is unchanged.
+    Rejected(String),
+    /// No simulation or recording is open.
     Idle,
-    /// The response to [`Command::TraceHash`].
+    /// The response to [`SimCommand::TraceHash`].
     TraceHash {
         /// The `id` of the command that requested the hash.
         id: u32,
@@ -198,9 +220,9 @@ pub enum Report {
         /// The recording's summary, or the file name and error. On error, the previous recording stays open.
         opened: Result<Box<RecordingSummary>, (String, String)>,
     },
-    /// The response to [`Command::Record`].
+    /// The response to [`PlaybackCommand::Record`].
     Record(Box<Record>),
-    /// The response to [`Command::Rerun`].
+    /// The response to [`SimCommand::Rerun`].
     Replayed(Result<Replayed, String>),
 }
 
@@ -209,10 +231,10 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
 }
 
 /// Decodes a command, executes it with `execute` and encodes the report.
-pub fn respond(bytes: &[u8], execute: impl FnOnce(Command) -> Report) -> Vec<u8> {
+pub fn respond(bytes: &[u8], execute: impl FnOnce(Request) -> Report) -> Vec<u8> {
     let report = match decode(bytes) {
-        Ok(command) => execute(command),
-        Err(error) => Report::NotStarted(format!("failed to decode the command: {error}")),
+        Ok(request) => execute(request),
+        Err(error) => Report::Rejected(format!("failed to decode the command: {error}")),
     };
     encode(&report)
 }

@@ -200,6 +200,6 @@ fn put(node: u32, value: &str) -> Operation {
 }
 
 #[cfg(test)]
-pub(in crate::lab) fn named(name: &str) -> &'static Fault {
+pub(crate) fn named(name: &str) -> &'static Fault {
     FAULTS.iter().find(|fault| fault.name == name).expect("unknown fault")
 }

@@ -3,38 +3,38 @@
 
 use crate::format::hops;
 use crate::lab::model::presets;
-use crate::lab::model::state::View;
+use crate::lab::model::state::Simulation;
 use crate::protocol::Operation;
 use crate::protocol::operation::is_fault;
 use rumormill_core::Strategy;
 
 /// Returns the hint that suggests the user's next step. Hints are shown only for the default preset with
 /// unchanged settings.
-pub(in crate::lab) fn guide(view: &View) -> Option<String> {
-    if view.changed || view.replay.is_some() || view.preset != presets::all()[0].name {
+pub(crate) fn guide(sim: &Simulation) -> Option<String> {
+    if sim.settings.changed || sim.origin.preset != presets::all()[0].name {
         return None;
     }
-    let done: Vec<&Operation> = view.done().collect();
+    let done: Vec<&Operation> = sim.viewer.done().collect();
     let is_led = |it: &&Operation| !is_fault(it) || matches!(it, Operation::Crash(_) | Operation::Cut(_));
     if !done.iter().all(is_led) {
         return None;
     }
     let has_crashed = done.iter().any(|operation| matches!(operation, Operation::Crash(_)));
     let was_cut = done.iter().any(|operation| matches!(operation, Operation::Cut(_)));
-    let (spread, is_complete) = (&view.spread, view.spread.complete_us.is_some());
+    let (spread, is_complete) = (&sim.viewer.latest.spread, sim.viewer.latest.spread.complete_us.is_some());
     Some(match done.last()? {
         Operation::Write { node: 0, .. } if done.len() == 1 && !is_complete => {
-            let then = match view.strategy() {
+            let then = match sim.viewer.strategy() {
                 Some(Strategy::Random) => "Each node periodically synchronises with a random peer.",
                 _ => "It sends the write to several peers, and some of them forward it to the rest.",
             };
-            format!("{} has a new write. {then}", view.display_name(0))
+            format!("{} has a new write. {then}", sim.viewer.display_name(0))
         }
         Operation::Write { .. } if spread.cut => {
             "The write cannot cross the partition. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {
-            format!("{} has a new write.", view.display_name(*node))
+            format!("{} has a new write.", sim.viewer.display_name(*node))
         }
         Operation::Write { .. } => {
             let next = match (has_crashed, was_cut) {
@@ -44,11 +44,11 @@ pub(in crate::lab) fn guide(view: &View) -> Option<String> {
             };
             format!("All {} nodes have the write after {}.{next}", spread.up, hops(spread.hops))
         }
-        Operation::Crash(node) if was_cut => format!("{} is down.", view.display_name(*node)),
+        Operation::Crash(node) if was_cut => format!("{} is down.", sim.viewer.display_name(*node)),
         Operation::Crash(node) => {
             format!(
                 "{} is down. Now write a value: it still reaches the other nodes.",
-                view.display_name(*node)
+                sim.viewer.display_name(*node)
             )
         }
         Operation::Cut(_) => "No message crosses the partition. Now write a value.".to_owned(),

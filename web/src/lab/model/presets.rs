@@ -2,10 +2,10 @@
 //! timed operations and a description.
 
 use crate::draw::views::ViewKind;
-use crate::lab::model::pace::SPEED_DEFAULT;
 use crate::protocol::Operation;
 use crate::protocol::operation::even_zones;
 use crate::setup::{Field, LimiterKind, Setup, Variation};
+use crate::viewer::model::pace::{REAL_TIME, SLOW, SPEED_DEFAULT};
 use rumormill_core::{Mode, Strategy};
 use std::sync::LazyLock;
 
@@ -110,12 +110,6 @@ fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset
     let (setup, script) = (Setup::default(), Vec::new());
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
-
-/// A playback speed at which individual hops are visible, as a base-10 exponent.
-pub(in crate::lab) const SLOW: f64 = -0.9;
-
-/// The playback speed exponent for real time. It suits processes that take seconds.
-pub(in crate::lab) const REAL_TIME: f64 = 0.0;
 
 fn write(at_ms: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
     (at_ms * 1_000, Operation::Write { node, key: key.into(), value: value.into() })
@@ -339,7 +333,10 @@ fn thousand() -> Preset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::{Command, Frame, MatrixCell, Report, ReportOptions, Text, ViewData, ViewRequest};
+    use crate::protocol::{
+        Frame, MatrixCell, PlaybackCommand, Report, ReportOptions, Request, SimCommand, Text, ViewData,
+        ViewRequest,
+    };
     use crate::worker::simulation::worker::SimWorker;
     use rumormill_core::Status;
 
@@ -347,16 +344,13 @@ mod tests {
         let mut machine = SimWorker::new(|| 0.0);
         let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
         let look = ReportOptions { text: true, ..ReportOptions::default() };
-        machine.execute(Command::Start {
-            run: 1,
-            scenario,
-            script: preset.script,
-            goes_back: false,
-            look: look.clone(),
-        });
+        machine.execute(Request::new(
+            SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+            look.clone(),
+        ));
         let to_us = seconds * 1_000_000;
         loop {
-            match machine.execute(Command::Advance { to_us, look: look.clone() }) {
+            match machine.execute(Request::new(PlaybackCommand::Advance { to_us }, look.clone())) {
                 Report::Frame(frame) if frame.now_us < to_us => {}
                 Report::Frame(frame) => return *frame,
                 other => panic!("{other:?}"),
@@ -385,13 +379,10 @@ mod tests {
         fn new(preset: Preset) -> Self {
             let mut machine = SimWorker::new(|| 0.0);
             let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-            machine.execute(Command::Start {
-                run: 1,
-                scenario,
-                script: preset.script,
-                goes_back: false,
-                look: ReportOptions::default(),
-            });
+            machine.execute(Request::new(
+                SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+                ReportOptions::default(),
+            ));
             Self { machine, now_us: 0 }
         }
 
@@ -400,7 +391,10 @@ mod tests {
             let view = ViewRequest::Beliefs(0);
             let look = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
             while self.now_us < to_ms * 1_000 {
-                match self.machine.execute(Command::Advance { to_us: to_ms * 1_000, look: look.clone() }) {
+                match self
+                    .machine
+                    .execute(Request::new(PlaybackCommand::Advance { to_us: to_ms * 1_000 }, look.clone()))
+                {
                     Report::Frame(frame) if frame.now_us < to_ms * 1_000 => self.now_us = frame.now_us,
                     Report::Frame(frame) => return *frame,
                     other => panic!("{other:?}"),

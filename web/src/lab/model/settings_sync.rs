@@ -1,18 +1,21 @@
 //! Keeps the settings panel consistent with the playback position. Settings can change during a simulation,
 //! so they depend on the time and on which alternative history is being played.
 
-use crate::lab::model::state::View;
+use crate::lab::model::state::Simulation;
 use crate::protocol::Operation;
 use crate::setup::Field;
+use crate::viewer::model::state::Source;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
-impl View {
+impl Simulation {
     /// Returns the gossip and network settings that are in effect at simulated time `at_us`, in the history
     /// that is being played.
-    pub(in crate::lab) fn set_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
-        let mut set = self.history.begun?;
-        for (_, operation) in self.series.operations().iter().take_while(|(done_us, _)| *done_us <= at_us) {
+    pub(crate) fn set_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
+        let mut set = self.settings.history.begun?;
+        for (_, operation) in
+            self.viewer.latest.series.operations().iter().take_while(|(done_us, _)| *done_us <= at_us)
+        {
             match operation {
                 Operation::Tune(tuning) => set.0 = *tuning,
                 Operation::Network(network) => set.1 = *network,
@@ -23,26 +26,24 @@ impl View {
     }
 
     /// Updates the settings panel after a seek, so that it shows the settings in effect at the current time.
-    pub(in crate::lab) fn follow(&mut self) {
-        if self.replay.is_some() {
-            return;
-        }
-        let (Some((tuning, network)), Some(scenario)) = (self.set_at(self.now_us), &mut self.scenario) else {
-            return;
-        };
+    pub(crate) fn follow(&mut self) {
+        let Some((tuning, network)) = self.set_at(self.viewer.latest.now_us) else { return };
+        let Some(Source::Simulation(scenario)) = &mut self.viewer.source else { return };
         if (scenario.tuning, scenario.network) == (tuning, network) {
             return;
         }
         (scenario.tuning, scenario.network) = (tuning, network);
         // If the user entered these settings earlier, restore the text exactly as it was typed. Settings from
         // a script or a shared URL were never typed, so generate the field values for them.
-        let stood = self.history.of(tuning, network).cloned();
-        if let Some(setup) = stood.or_else(|| self.setup.tuned(tuning, network)) {
+        let stood = self.settings.history.of(tuning, network).cloned();
+        if let Some(setup) = stood.or_else(|| self.settings.setup.tuned(tuning, network)) {
             // Keep the node count and random seed that are in the settings panel. They cannot change during a
             // simulation, so any edits to them are meant for the next one.
-            let kept = [Field::Nodes, Field::Seed].map(|field| (field, self.setup.text(field).to_owned()));
-            self.setup = kept.into_iter().fold(setup, |setup, (field, text)| setup.with(field, text));
-            self.errors.clear();
+            let kept =
+                [Field::Nodes, Field::Seed].map(|field| (field, self.settings.setup.text(field).to_owned()));
+            self.settings.setup =
+                kept.into_iter().fold(setup, |setup, (field, text)| setup.with(field, text));
+            self.settings.errors.clear();
         }
     }
 }

@@ -10,21 +10,21 @@ const SETUPS_MAX: usize = 256;
 
 /// The successive values of the settings panel during one simulation.
 #[derive(Clone, Debug, Default)]
-pub(in crate::lab) struct History {
+pub(crate) struct History {
     pub(super) begun: Option<(Tuning, Network)>,
     setups: Vec<Setup>,
 }
 
 impl History {
     /// Records the settings panel's values at the start of a new simulation.
-    pub(in crate::lab) fn begin(&mut self, setup: &Setup) {
+    pub(crate) fn begin(&mut self, setup: &Setup) {
         self.setups.clear();
         self.begun = meant(setup);
         self.note(setup);
     }
 
     /// Records the settings panel's values after the user has changed them.
-    pub(in crate::lab) fn note(&mut self, setup: &Setup) {
+    pub(crate) fn note(&mut self, setup: &Setup) {
         if self.setups.len() == SETUPS_MAX {
             self.setups.remove(0);
         }

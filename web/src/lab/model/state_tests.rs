@@ -1,95 +1,91 @@
 use super::*;
-use crate::browser::files::Given;
 use crate::draw::nodes::WriteState;
+use crate::draw::views::ViewKind;
 use crate::lab::link::{Shared, read, write};
-use crate::lab::model::action::{QuickAction, ViewQuery};
+use crate::lab::model::action::QuickAction;
 use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
-use crate::lab::model::log::LINES_MAX;
-use crate::protocol::event_text::Topic;
-use crate::protocol::{Flight, Frame, Mark, NodeState, Report};
+use crate::protocol::event_text::{Filter, Topic};
+use crate::protocol::paths::PathSymbols;
+use crate::protocol::{Flight, Frame, Mark, NodeState, PlaybackCommand, Report, Request};
 use crate::setup::{Edit, LimiterKind};
-use crate::worker::recording::worker::Player;
+use crate::viewer::model::log::LINES_MAX;
+use crate::viewer::model::status::ClusterStatus;
+use crate::viewer::model::view_query::ViewQuery;
 use crate::worker::simulation::worker::SimWorker;
 use rumormill_core::Strategy;
 use std::cell::Cell;
-
-/// The worker under test: either the Lab's simulator or the player for recordings.
-enum Worker {
-    Simulates(Box<SimWorker>),
-    Plays(Box<Player>),
-}
-
-impl Worker {
-    fn execute(&mut self, command: Command) -> Report {
-        match self {
-            Self::Simulates(machine) => machine.execute(command),
-            Self::Plays(player) => player.execute(command),
-        }
-    }
-}
+use std::rc::Rc;
 
 /// The UI state connected to a real worker implementation.
-pub(in crate::lab) struct Pair {
-    pub(in crate::lab) view: View,
-    worker: Worker,
+pub(crate) struct Pair {
+    pub(crate) sim: Simulation,
+    worker: SimWorker,
 }
 
 impl Pair {
-    pub(in crate::lab) fn new() -> Self {
-        let (view, commands) = View::new();
-        let mut pair = Self { view, worker: Worker::Simulates(Box::new(SimWorker::new(|| 0.0))) };
+    pub(crate) fn new() -> Self {
+        let (sim, commands) = Simulation::new();
+        let mut pair = Self { sim, worker: SimWorker::new(|| 0.0) };
         pair.execute(commands);
         pair
     }
 
-    pub(in crate::lab) fn dispatch(&mut self, action: Action) {
-        let commands = self.view.dispatch(action);
+    pub(crate) fn dispatch(&mut self, action: impl Into<Action>) {
+        let commands = self.sim.dispatch(action);
         self.execute(commands);
-        while let Some(seek) = self.view.take_seek() {
+        while let Some(seek) = self.sim.viewer.take_seek() {
             self.execute(vec![seek]);
         }
     }
 
     /// Applies the fault with this shortcut to the selected node.
     fn fault(&mut self, key: &str) {
-        let fault = faults::of_key(key, self.view.state_of_selected()).expect("the key is a fault shortcut");
+        let fault =
+            faults::of_key(key, self.sim.viewer.state_of_selected()).expect("the key is a fault shortcut");
         self.dispatch(Action::Fault(fault, None));
     }
 
-    pub(in crate::lab) fn execute(&mut self, commands: Vec<Command>) {
+    pub(crate) fn execute(&mut self, commands: Vec<Command>) {
         for command in commands {
-            match self.worker.execute(command) {
-                Report::Frame(mut frame) => drop(self.view.take(&mut frame)),
+            match self.send(command) {
+                Report::Frame(mut frame) => drop(self.sim.apply_frame(&mut frame)),
                 other => panic!("{other:?}"),
             }
         }
     }
 
-    fn play(&mut self, seconds: u64) {
-        self.play_to(self.view.now_us + seconds * 1_000_000);
+    fn send(&mut self, command: Command) -> Report {
+        self.worker.execute(Request::new(command, self.sim.viewer.report_options()))
     }
 
-    pub(in crate::lab) fn play_to(&mut self, to_us: u64) {
-        while self.view.now_us < to_us {
-            let look = self.view.look();
-            self.execute(vec![Command::Advance { to_us, look }]);
+    fn play(&mut self, seconds: u64) {
+        self.play_to(self.sim.viewer.latest.now_us + seconds * 1_000_000);
+    }
+
+    pub(crate) fn play_to(&mut self, to_us: u64) {
+        while self.sim.viewer.latest.now_us < to_us {
+            self.execute(vec![PlaybackCommand::Advance { to_us }.into()]);
         }
     }
 }
 
 #[test]
 fn run_is_starting_until_first_frame() {
-    let (mut view, _) = View::new();
-    assert_eq!(view.cluster_status(), ClusterStatus::Starting);
-    view.refused = Some("rejected".to_owned());
-    assert_eq!(view.cluster_status(), ClusterStatus::Nothing);
+    let (mut sim, _) = Simulation::new();
+    assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
+    sim.viewer.refused = Some("rejected".to_owned());
+    assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Nothing);
     let mut pair = Pair::new();
     pair.play(3);
-    let commands = pair.view.dispatch(Action::NewRun);
-    assert_eq!(pair.view.cluster_status(), ClusterStatus::Starting, "the previous run's status is cleared");
+    let commands = pair.sim.dispatch(Action::NewRun);
+    assert_eq!(
+        pair.sim.viewer.cluster_status(),
+        ClusterStatus::Starting,
+        "the previous run's status is cleared"
+    );
     pair.execute(commands);
-    assert_eq!(pair.view.cluster_status(), ClusterStatus::Quiet);
+    assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::Quiet);
 }
 
 #[test]
@@ -99,12 +95,12 @@ fn figures_are_independent_of_seek_direction() {
     let mut then = Vec::new();
     for _ in 0..5 {
         pair.play(1);
-        then.push((pair.view.now_us, pair.view.of_change()));
+        then.push((pair.sim.viewer.latest.now_us, pair.sim.viewer.of_change()));
     }
     assert!(then.iter().filter(|(_, sent)| sent.is_some_and(|sent| !sent.is_whole)).count() >= 2, "{then:?}");
     for (us, sent) in then.into_iter().rev() {
-        pair.dispatch(Action::Seek(us));
-        assert_eq!((pair.view.now_us, pair.view.of_change()), (us, sent));
+        pair.dispatch(ViewAction::Seek(us));
+        assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.of_change()), (us, sent));
     }
 }
 
@@ -116,7 +112,7 @@ fn guide_advances_with_each_action() {
             pair.dispatch(Action::Try(trial));
         }
         pair.play_to(to_us);
-        guide(&pair.view).unwrap_or_default()
+        guide(&pair.sim).unwrap_or_default()
     };
     assert_eq!(text_of(None, 100_000), "", "nothing has happened");
     assert_eq!(
@@ -139,41 +135,44 @@ fn guide_advances_with_each_action() {
     pair.dispatch(Action::Do(Operation::Pause(7)));
     pair.dispatch(Action::Try(QuickAction::Crash));
     pair.play_to(21_000_000);
-    assert_eq!(guide(&pair.view), None, "the guide does not cover pauses");
+    assert_eq!(guide(&pair.sim), None, "the guide does not cover pauses");
 }
 
 #[test]
 fn run_starts_paused() {
     let pair = Pair::new();
-    assert!(!pair.view.playing && pair.view.is_fresh());
-    assert_eq!((pair.view.now_us, pair.view.spread.up), (0, 50));
-    assert_eq!(pair.view.cluster_status(), ClusterStatus::Quiet);
+    assert!(!pair.sim.viewer.playback.playing && pair.sim.viewer.is_fresh());
+    assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.spread.up), (0, 50));
+    assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::Quiet);
 }
 
 #[test]
 fn setup_change_at_start_creates_new_run() {
     let mut pair = Pair::new();
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "12".into())));
-    assert_eq!((pair.view.run, pair.view.spread.up, pair.view.changed), (2, 12, true));
+    assert_eq!(
+        (pair.sim.viewer.run, pair.sim.viewer.latest.spread.up, pair.sim.settings.changed),
+        (2, 12, true)
+    );
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "0".into())));
-    assert!(pair.view.errors[&Field::Nodes].contains("1 to 1,000"));
-    assert_eq!(pair.view.spread.up, 12, "the last valid run remains");
+    assert!(pair.sim.settings.errors[&Field::Nodes].contains("1 to 1,000"));
+    assert_eq!(pair.sim.viewer.latest.spread.up, 12, "the last valid run remains");
     pair.dispatch(Action::NewRun);
-    assert_eq!(pair.view.run, 2, "an invalid setup does not start a run");
+    assert_eq!(pair.sim.viewer.run, 2, "an invalid setup does not start a run");
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "20".into())));
-    assert!(pair.view.errors.is_empty());
-    assert_eq!(pair.view.spread.up, 20);
+    assert!(pair.sim.settings.errors.is_empty());
+    assert_eq!(pair.sim.viewer.latest.spread.up, 20);
 }
 
 #[test]
 fn running_cluster_applies_runtime_settings() {
     let mut pair = Pair::new();
     pair.play(1);
-    let run = pair.view.run;
+    let run = pair.sim.viewer.run;
     pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
     pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "30".into())));
     let operations: Vec<_> =
-        pair.view.series.operations().iter().map(|(_, operation)| operation.clone()).collect();
+        pair.sim.viewer.latest.series.operations().iter().map(|(_, operation)| operation.clone()).collect();
     assert!(
         matches!(operations[1], Operation::Tune(tuning) if tuning.strategy == Strategy::Random),
         "{operations:?}"
@@ -182,13 +181,13 @@ fn running_cluster_applies_runtime_settings() {
         matches!(operations[2], Operation::Network(network) if network.loss_ppm == 300_000),
         "{operations:?}"
     );
-    assert_eq!((pair.view.run, pair.view.tree()), (run, None));
-    assert!(!pair.view.wants_new_run());
+    assert_eq!((pair.sim.viewer.run, pair.sim.viewer.tree()), (run, None));
+    assert!(!pair.sim.wants_new_run());
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "7".into())));
-    assert!(pair.view.wants_new_run() && pair.view.run == run);
+    assert!(pair.sim.wants_new_run() && pair.sim.viewer.run == run);
     pair.dispatch(Action::NewRun);
-    assert_eq!((pair.view.nodes(), pair.view.now_us), (7, 0));
-    assert!(!pair.view.wants_new_run() && !pair.view.log.has_any(u64::MAX));
+    assert_eq!((pair.sim.viewer.nodes(), pair.sim.viewer.latest.now_us), (7, 0));
+    assert!(!pair.sim.wants_new_run() && !pair.sim.viewer.latest.log.has_any(u64::MAX));
 }
 
 #[test]
@@ -199,7 +198,7 @@ fn every_preset_loads_and_can_be_resized() {
         for nodes in ["1", "2", "9"] {
             pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, nodes.into())));
             pair.play(3);
-            assert_eq!(pair.view.refused, None, "{} with {nodes}", preset.name);
+            assert_eq!(pair.sim.viewer.refused, None, "{} with {nodes}", preset.name);
             pair.dispatch(Action::NewRun);
         }
     }
@@ -209,15 +208,17 @@ fn every_preset_loads_and_can_be_resized() {
 fn node_actions_require_a_selection() {
     let mut pair = Pair::new();
     pair.dispatch(Action::Write);
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
-    pair.dispatch(Action::SelectBy(1));
-    pair.dispatch(Action::SelectBy(-1));
-    assert_eq!(pair.view.selected, Some(49), "the selection wraps around");
+    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
+    pair.dispatch(ViewAction::SelectBy(1));
+    pair.dispatch(ViewAction::SelectBy(-1));
+    assert_eq!(pair.sim.viewer.selection.node, Some(49), "the selection wraps around");
     pair.dispatch(Action::Write);
     pair.dispatch(Action::Increment);
-    assert_eq!(pair.view.form.value, "blue", "the next value is proposed");
+    assert_eq!(pair.sim.form.value, "blue", "the next value is proposed");
     let entries = &pair
-        .view
+        .sim
+        .viewer
+        .latest
         .detail
         .as_ref()
         .and_then(|detail| detail.inside.as_ref())
@@ -226,22 +227,28 @@ fn node_actions_require_a_selection() {
     let entries: Vec<_> = entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str())).collect();
     assert_eq!(entries, [("color", "\"red\""), ("visits", "1")]);
     pair.fault("k");
-    assert_eq!(pair.view.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
+    assert_eq!(pair.sim.viewer.latest.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
     pair.dispatch(Action::Write);
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("not running")));
+    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("not running")));
     pair.fault("k");
-    assert!(pair.view.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
+    assert!(pair.sim.viewer.latest.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }
 
 #[test]
 fn custom_value_stays_in_form() {
     let mut pair = Pair::new();
-    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Value("{\"a\": [1]}".into()));
     pair.dispatch(Action::Write);
-    assert_eq!(pair.view.form.value, "{\"a\": [1]}");
-    let inside =
-        pair.view.detail.as_ref().and_then(|detail| detail.inside.clone()).expect("the node is running");
+    assert_eq!(pair.sim.form.value, "{\"a\": [1]}");
+    let inside = pair
+        .sim
+        .viewer
+        .latest
+        .detail
+        .as_ref()
+        .and_then(|detail| detail.inside.clone())
+        .expect("the node is running");
     assert_eq!(inside.entries[0].value, "{\"a\":[1]}", "a JSON value is parsed");
 }
 
@@ -249,38 +256,41 @@ fn custom_value_stays_in_form() {
 fn partition_and_heal_update_status() {
     let mut pair = Pair::new();
     pair.dispatch(Action::CutHalves);
-    assert_eq!((pair.view.cluster_status(), pair.view.parts), (ClusterStatus::Partitioned, 2));
-    pair.dispatch(Action::Select(Some(0)));
+    assert_eq!(
+        (pair.sim.viewer.cluster_status(), pair.sim.viewer.latest.parts),
+        (ClusterStatus::Partitioned, 2)
+    );
+    pair.dispatch(ViewAction::Select(Some(0)));
     pair.fault("p");
-    assert_eq!(pair.view.parts, 3);
+    assert_eq!(pair.sim.viewer.latest.parts, 3);
     pair.dispatch(Action::Do(Operation::Heal));
-    assert_eq!(pair.view.parts, 1);
-    assert!(!pair.view.spread.has_cuts());
+    assert_eq!(pair.sim.viewer.latest.parts, 1);
+    assert!(!pair.sim.viewer.latest.spread.has_cuts());
 }
 
 #[test]
 fn one_way_cut_is_reported_and_healed_without_partition() {
     let mut pair = Pair::new();
-    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Other("7".into()));
     pair.fault("o");
-    let words = |view: &View| view.cluster_status().words(&view.spread);
-    assert_eq!(words(&pair.view), "No writes yet, 1 path blocked");
-    assert_eq!((pair.view.parts, pair.view.spread.has_cuts()), (1, true));
-    assert_eq!(pair.view.signs, PathSymbols { cut: true, ..PathSymbols::default() });
-    let trouble = |view: &View| view.detail.as_ref().expect("selected").trouble.facts();
-    assert_eq!(trouble(&pair.view), [("Blocked paths", "to n07".to_owned())]);
+    let words = |sim: &Simulation| sim.viewer.cluster_status().words(&sim.viewer.latest.spread);
+    assert_eq!(words(&pair.sim), "No writes yet, 1 path blocked");
+    assert_eq!((pair.sim.viewer.latest.parts, pair.sim.viewer.latest.spread.has_cuts()), (1, true));
+    assert_eq!(pair.sim.viewer.latest.fault_symbols, PathSymbols { cut: true, ..PathSymbols::default() });
+    let trouble = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").trouble.facts();
+    assert_eq!(trouble(&pair.sim), [("Blocked paths", "to n07".to_owned())]);
     pair.fault("l");
-    assert_eq!(trouble(&pair.view)[1], ("Slow paths", "to and from n07".to_owned()));
-    pair.dispatch(Action::Select(Some(7)));
-    assert_eq!(trouble(&pair.view)[0], ("Blocked paths", "from n03".to_owned()));
+    assert_eq!(trouble(&pair.sim)[1], ("Slow paths", "to and from n07".to_owned()));
+    pair.dispatch(ViewAction::Select(Some(7)));
+    assert_eq!(trouble(&pair.sim)[0], ("Blocked paths", "from n03".to_owned()));
     pair.play(20);
-    assert_eq!(words(&pair.view), "Converged, 50 of 50, 1 path blocked");
+    assert_eq!(words(&pair.sim), "Converged, 50 of 50, 1 path blocked");
     pair.dispatch(Action::Do(Operation::Heal));
-    assert_eq!(words(&pair.view), "Converged, 50 of 50");
+    assert_eq!(words(&pair.sim), "Converged, 50 of 50");
     pair.dispatch(Action::Do(Operation::Slow { node: 7, delay_us: 500_000 }));
     pair.dispatch(Action::Do(Operation::Skew { node: 7, skew_us: 60_000_000 }));
-    let names: Vec<&str> = trouble(&pair.view).into_iter().map(|(name, _)| name).collect();
+    let names: Vec<&str> = trouble(&pair.sim).into_iter().map(|(name, _)| name).collect();
     assert_eq!(names, ["Processing delay", "Clock skew", "Slow paths"]);
 }
 
@@ -288,40 +298,46 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
 fn url_preserves_view_state() {
     let mut pair = Pair::new();
     pair.play(5);
-    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Write);
     pair.play(5);
-    assert_eq!(pair.view.writes.len(), 2);
-    pair.dispatch(Action::ByWrite(Some(1)));
-    pair.dispatch(Action::Beliefs(true));
-    pair.dispatch(Action::ViewKind(ViewKind::Propagation));
-    let view_query = pair.view.view_query();
-    pair.dispatch(Action::ViewQuery(ViewQuery::default()));
-    assert_eq!(pair.view.view_query(), ViewQuery { view_kind: Some(ViewKind::Ring), ..ViewQuery::default() });
-    pair.dispatch(Action::ViewQuery(view_query.clone()));
-    assert_eq!(pair.view.view_query(), view_query);
+    assert_eq!(pair.sim.viewer.latest.writes.len(), 2);
+    pair.dispatch(ViewAction::ByWrite(Some(1)));
+    pair.dispatch(ViewAction::Beliefs(true));
+    pair.dispatch(ViewAction::ViewKind(ViewKind::Propagation));
+    let view_query = pair.sim.viewer.view_query();
+    pair.dispatch(ViewAction::ViewQuery(ViewQuery::default()));
+    assert_eq!(
+        pair.sim.viewer.view_query(),
+        ViewQuery { view_kind: Some(ViewKind::Ring), ..ViewQuery::default() }
+    );
+    pair.dispatch(ViewAction::ViewQuery(view_query.clone()));
+    assert_eq!(pair.sim.viewer.view_query(), view_query);
     assert_eq!((view_query.write, view_query.beliefs, view_query.selected), (Some(1), true, Some(3)));
-    pair.dispatch(Action::ViewQuery(ViewQuery { write: Some(9), ..view_query }));
-    assert_eq!(pair.view.write, None, "there is no such write");
+    pair.dispatch(ViewAction::ViewQuery(ViewQuery { write: Some(9), ..view_query }));
+    assert_eq!(pair.sim.viewer.selection.write, None, "there is no such write");
 }
 
 #[test]
 fn round_step_advances_one_interval() {
     let mut pair = Pair::new();
-    pair.dispatch(Action::PlayPause);
-    pair.dispatch(Action::StepRound);
-    assert_eq!((pair.view.playing, pair.view.goal_us), (false, Some(1_000_000)));
+    pair.dispatch(ViewAction::PlayPause);
+    pair.dispatch(ViewAction::StepRound);
+    assert_eq!(
+        (pair.sim.viewer.playback.playing, pair.sim.viewer.playback.goal_us),
+        (false, Some(1_000_000))
+    );
     pair.play(1);
-    assert_eq!(pair.view.goal_us, None);
-    pair.dispatch(Action::StepEvent);
-    assert!(pair.view.now_us > 1_000_000);
+    assert_eq!(pair.sim.viewer.playback.goal_us, None);
+    pair.dispatch(ViewAction::StepEvent);
+    assert!(pair.sim.viewer.latest.now_us > 1_000_000);
 }
 
 #[test]
 fn highlights_are_not_evicted_by_messages() {
     let mut pair = Pair::new();
     (0..60).for_each(|_| pair.play(1));
-    let shown = pair.view.shown_lines(500);
+    let shown = pair.sim.viewer.shown_lines(500);
     assert!(shown.iter().any(|line| line.text.contains("write request: set")), "{}", shown.len());
 }
 
@@ -330,17 +346,17 @@ fn frames_of_an_earlier_run_are_ignored() {
     let mut pair = Pair::new();
     let mark = Mark { state: NodeState::Down, write: WriteState::Has };
     let mut late = Frame { run: 0, now_us: 99, marks: vec![mark], ..Frame::default() };
-    assert!(!pair.view.take(&mut late));
-    assert_eq!(pair.view.now_us, 0);
+    assert!(!pair.sim.apply_frame(&mut late));
+    assert_eq!(pair.sim.viewer.latest.now_us, 0);
 }
 
 #[test]
 fn log_size_is_bounded() {
     let mut pair = Pair::new();
     (0..30).for_each(|_| pair.play(1));
-    pair.view.filter = Filter::showing(&Topic::ALL);
-    assert!((LINES_MAX..=2 * LINES_MAX).contains(&pair.view.shown_lines(usize::MAX).len()));
-    let shown = pair.view.shown_lines(300);
+    pair.sim.viewer.display.filter = Filter::showing(&Topic::ALL);
+    assert!((LINES_MAX..=2 * LINES_MAX).contains(&pair.sim.viewer.shown_lines(usize::MAX).len()));
+    let shown = pair.sim.viewer.shown_lines(300);
     let numbers: Vec<u64> = shown.iter().map(|line| line.number).collect();
     assert!(numbers.len() == 300 && numbers.is_sorted_by(|a, b| a > b));
 }
@@ -349,72 +365,98 @@ fn log_size_is_bounded() {
 fn table_requests_visible_rows() {
     let mut pair = Pair::new();
     pair.dispatch(Action::Preset("thousand".into()));
-    pair.dispatch(Action::ViewKind(ViewKind::Table));
-    pair.dispatch(Action::Page(99));
-    assert_eq!((pair.view.page, pair.view.rows.len(), pair.view.rows[0].node), (9, 100, 900));
-    pair.dispatch(Action::ViewKind(ViewKind::Ring));
-    assert!(pair.view.rows.is_empty());
+    pair.dispatch(ViewAction::ViewKind(ViewKind::Table));
+    pair.dispatch(ViewAction::Page(99));
+    assert_eq!(
+        (
+            pair.sim.viewer.display.page,
+            pair.sim.viewer.latest.rows.len(),
+            pair.sim.viewer.latest.rows[0].node
+        ),
+        (9, 100, 900)
+    );
+    pair.dispatch(ViewAction::ViewKind(ViewKind::Ring));
+    assert!(pair.sim.viewer.latest.rows.is_empty());
 }
 
 #[test]
 fn seeking_back_keeps_later_history() {
     let mut pair = Pair::new();
     pair.play(6);
-    let (lines, samples) = (pair.view.shown_lines(usize::MAX), pair.view.series.samples().len());
-    pair.dispatch(Action::Seek(2_000_000));
-    assert_eq!((pair.view.now_us, pair.view.end_us, pair.view.goal_us), (2_000_000, 6_000_000, None));
+    let (lines, samples) =
+        (pair.sim.viewer.shown_lines(usize::MAX), pair.sim.viewer.latest.series.samples().len());
+    pair.dispatch(ViewAction::Seek(2_000_000));
+    assert_eq!(
+        (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.end_us, pair.sim.viewer.playback.goal_us),
+        (2_000_000, 6_000_000, None)
+    );
     let expected: Vec<_> =
         lines.iter().filter(|line| line.at_us <= 2_000_000).map(|line| &line.text).collect();
-    let shown = pair.view.shown_lines(usize::MAX);
+    let shown = pair.sim.viewer.shown_lines(usize::MAX);
     assert_eq!(shown.iter().map(|line| &line.text).collect::<Vec<_>>(), expected);
-    assert_eq!(pair.view.series.samples().len(), samples, "the chart keeps its later samples");
-    pair.dispatch(Action::BackRound);
-    assert_eq!(pair.view.now_us, 1_000_000);
-    pair.dispatch(Action::StepEvent);
-    let stepped = pair.view.totals.events;
-    pair.dispatch(Action::BackEvent);
-    assert_eq!(pair.view.totals.events, stepped - 1);
-    pair.dispatch(Action::ToEnd);
-    assert_eq!((pair.view.now_us, pair.view.branches.len()), (6_000_000, 1));
+    assert_eq!(pair.sim.viewer.latest.series.samples().len(), samples, "the chart keeps its later samples");
+    pair.dispatch(ViewAction::BackRound);
+    assert_eq!(pair.sim.viewer.latest.now_us, 1_000_000);
+    pair.dispatch(ViewAction::StepEvent);
+    let stepped = pair.sim.viewer.latest.totals.events;
+    pair.dispatch(ViewAction::BackEvent);
+    assert_eq!(pair.sim.viewer.latest.totals.events, stepped - 1);
+    pair.dispatch(ViewAction::ToEnd);
+    assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.branches.len()), (6_000_000, 1));
 }
 
 #[test]
 fn fork_is_named_and_keeps_original_branch() {
     let mut pair = Pair::new();
     pair.play(5);
-    pair.dispatch(Action::Seek(3_000_000));
-    pair.dispatch(Action::Select(Some(12)));
+    pair.dispatch(ViewAction::Seek(3_000_000));
+    pair.dispatch(ViewAction::Select(Some(12)));
     pair.fault("k");
-    assert_eq!((pair.view.branch, pair.view.branches[1].name.as_str()), (1, "crash n12"));
-    assert_eq!(pair.view.series.operations().last(), Some(&(3_000_000, Operation::Crash(12))));
-    assert!(pair.view.series.samples().iter().all(|sample| sample.at_us <= 3_000_000));
+    assert_eq!(
+        (pair.sim.viewer.latest.branch, pair.sim.viewer.latest.branches[1].name.as_str()),
+        (1, "crash n12")
+    );
+    assert_eq!(pair.sim.viewer.latest.series.operations().last(), Some(&(3_000_000, Operation::Crash(12))));
+    assert!(pair.sim.viewer.latest.series.samples().iter().all(|sample| sample.at_us <= 3_000_000));
     pair.play(1);
-    assert_eq!(pair.view.spread.up, 49);
+    assert_eq!(pair.sim.viewer.latest.spread.up, 49);
     pair.dispatch(Action::Branch(0));
-    assert_eq!((pair.view.now_us, pair.view.end_us, pair.view.spread.up), (4_000_000, 5_000_000, 50));
+    assert_eq!(
+        (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.end_us, pair.sim.viewer.latest.spread.up),
+        (4_000_000, 5_000_000, 50)
+    );
     pair.dispatch(Action::Branch(1));
-    assert_eq!((pair.view.now_us, pair.view.spread.up), (4_000_000, 49));
+    assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.spread.up), (4_000_000, 49));
     pair.dispatch(Action::NewRun);
-    assert_eq!((pair.view.branches.len(), pair.view.end_us), (1, 0));
+    assert_eq!((pair.sim.viewer.latest.branches.len(), pair.sim.viewer.latest.end_us), (1, 0));
 }
 
 #[test]
 fn link_faults_require_second_node() {
     let mut pair = Pair::new();
-    pair.dispatch(Action::Select(Some(3)));
+    pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Other("3".into()));
     pair.fault("o");
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("n00 to n49")));
+    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("n00 to n49")));
     pair.dispatch(Action::Other("n07".into()));
     for what in ["v", "l", "L", "o"] {
         pair.fault(what);
     }
     pair.fault("a");
     pair.dispatch(Action::Do(Operation::Pause(5)));
-    assert_eq!((pair.view.refused.clone(), pair.view.series.operations().len()), (None, 8));
+    assert_eq!(
+        (pair.sim.viewer.refused.clone(), pair.sim.viewer.latest.series.operations().len()),
+        (None, 8)
+    );
     pair.play(20);
-    let entries =
-        pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).map(|inside| &inside.entries);
+    let entries = pair
+        .sim
+        .viewer
+        .latest
+        .detail
+        .as_ref()
+        .and_then(|detail| detail.inside.as_ref())
+        .map(|inside| &inside.entries);
     assert!(
         entries.is_some_and(|entries| entries.iter().any(|entry| entry.value.contains(" or "))),
         "{entries:?}"
@@ -424,21 +466,20 @@ fn link_faults_require_second_node() {
 #[test]
 fn next_message_of_node_can_be_dropped() {
     let mut pair = Pair::new();
-    pair.dispatch(Action::Select(Some(0)));
+    pair.dispatch(ViewAction::Select(Some(0)));
     let mut flights = 0;
-    while pair.view.now_us < 900_000 && flights == 0 {
-        let look = pair.view.look();
-        let to_us = pair.view.now_us + 10_000;
-        let Report::Frame(frame) = pair.worker.execute(Command::Advance { to_us, look }) else {
+    while pair.sim.viewer.latest.now_us < 900_000 && flights == 0 {
+        let to_us = pair.sim.viewer.latest.now_us + 10_000;
+        let Report::Frame(frame) = pair.send(PlaybackCommand::Advance { to_us }.into()) else {
             panic!("no frame")
         };
-        pair.view.now_us = frame.now_us;
+        pair.sim.viewer.latest.now_us = frame.now_us;
         let of_it = |flight: &&Flight| (flight.from == 0 || flight.to == 0) && flight.payload;
         flights = frame.flights.iter().filter(of_it).count();
         if flights > 0 {
-            let commands = pair.view.drop_next(&frame);
+            let commands = pair.sim.drop_next(&frame);
             assert!(
-                matches!(commands[..], [Command::Do { ref operations, .. }] if matches!(operations[..], [Operation::Drop(_)])),
+                matches!(commands[..], [Command::Simulation(SimCommand::Do { ref operations })] if matches!(operations[..], [Operation::Drop(_)])),
                 "{commands:?}"
             );
             pair.execute(commands);
@@ -447,7 +488,9 @@ fn next_message_of_node_can_be_dropped() {
     assert!(
         flights > 0
             && pair
-                .view
+                .sim
+                .viewer
+                .latest
                 .series
                 .operations()
                 .iter()
@@ -462,19 +505,21 @@ fn setup_follows_current_time() {
     pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
     pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "20".into())));
     pair.play(2);
-    let shown = |pair: &Pair| (pair.view.setup.strategy, pair.view.setup.text(Field::Loss).to_owned());
+    let shown = |pair: &Pair| {
+        (pair.sim.settings.setup.strategy, pair.sim.settings.setup.text(Field::Loss).to_owned())
+    };
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()));
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "60".into())));
-    pair.dispatch(Action::Seek(1_000_000));
+    pair.dispatch(ViewAction::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
-    assert_eq!(pair.view.scenario.as_ref().map(|scenario| scenario.tuning.strategy), Some(Strategy::Hybrid));
-    assert_eq!(pair.view.setup.text(Field::Nodes), "60", "the node count applies to the next run");
+    assert_eq!(pair.sim.viewer.scenario().map(|scenario| scenario.tuning.strategy), Some(Strategy::Hybrid));
+    assert_eq!(pair.sim.settings.setup.text(Field::Nodes), "60", "the node count applies to the next run");
     pair.play(2);
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "playing forward reapplies the settings");
-    pair.dispatch(Action::Seek(1_000_000));
+    pair.dispatch(ViewAction::Seek(1_000_000));
     pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
     pair.play(1);
-    assert_eq!((pair.view.branch, shown(&pair)), (1, (Strategy::Tree, "0".to_owned())));
+    assert_eq!((pair.sim.viewer.latest.branch, shown(&pair)), (1, (Strategy::Tree, "0".to_owned())));
     pair.dispatch(Action::Branch(0));
     assert_eq!(shown(&pair).0, Strategy::Random);
 }
@@ -489,48 +534,49 @@ fn setup_survives_operation_limit() {
         pair.dispatch(Action::Do(Operation::Increment { node: 3, key: "visits".to_owned(), by: 1 }));
     }
     pair.play(1);
-    let shown = |pair: &Pair| (pair.view.setup.strategy, pair.view.setup.text(Field::Loss).to_owned());
-    pair.dispatch(Action::Seek(1_000_000));
+    let shown = |pair: &Pair| {
+        (pair.sim.settings.setup.strategy, pair.sim.settings.setup.text(Field::Loss).to_owned())
+    };
+    pair.dispatch(ViewAction::Seek(1_000_000));
     assert_eq!(shown(&pair), (Strategy::Hybrid, "0".to_owned()));
-    pair.dispatch(Action::ToEnd);
+    pair.dispatch(ViewAction::ToEnd);
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()));
-    pair.dispatch(Action::Seek(2_500_000));
+    pair.dispatch(ViewAction::Seek(2_500_000));
     pair.dispatch(Action::Do(Operation::Crash(1)));
-    assert_eq!(pair.view.branch, 1);
-    pair.dispatch(Action::Seek(2_400_000));
+    assert_eq!(pair.sim.viewer.latest.branch, 1);
+    pair.dispatch(ViewAction::Seek(2_400_000));
     assert_eq!(shown(&pair), (Strategy::Random, "20".to_owned()), "a branch inherits the settings");
 }
 
 #[test]
 fn branch_switch_completes_on_slow_machine() {
-    let (view, commands) = View::new();
+    let (sim, commands) = Simulation::new();
     let (tick_ms, now_ms) = (Rc::new(Cell::new(0.0)), Cell::new(0.0));
     let by_ms = Rc::clone(&tick_ms);
     let machine = SimWorker::new(move || {
         now_ms.set(now_ms.get() + by_ms.get());
         now_ms.get()
     });
-    let mut pair = Pair { view, worker: Worker::Simulates(Box::new(machine)) };
+    let mut pair = Pair { sim, worker: machine };
     pair.execute(commands);
     pair.play(5);
-    pair.dispatch(Action::Seek(3_000_000));
+    pair.dispatch(ViewAction::Seek(3_000_000));
     pair.dispatch(Action::Do(Operation::Crash(12)));
     pair.play(1);
-    assert_eq!((pair.view.branch, pair.view.now_us), (1, 4_000_000));
+    assert_eq!((pair.sim.viewer.latest.branch, pair.sim.viewer.latest.now_us), (1, 4_000_000));
     tick_ms.set(100.0);
     pair.dispatch(Action::Branch(0));
-    assert!(pair.view.now_us < 4_000_000, "one tick is not enough");
-    while let Some(to_us) = pair.view.goal_us {
-        let look = pair.view.look();
-        pair.execute(vec![Command::Advance { to_us, look }]);
+    assert!(pair.sim.viewer.latest.now_us < 4_000_000, "one tick is not enough");
+    while let Some(to_us) = pair.sim.viewer.playback.goal_us {
+        pair.execute(vec![PlaybackCommand::Advance { to_us }.into()]);
     }
-    assert_eq!((pair.view.branch, pair.view.now_us), (0, 4_000_000));
+    assert_eq!((pair.sim.viewer.latest.branch, pair.sim.viewer.latest.now_us), (0, 4_000_000));
 }
 
 /// Returns the URL query that encodes the current simulation for sharing.
 fn link(pair: &mut Pair) -> String {
-    let Report::Record(record) = pair.worker.execute(Command::Record) else { panic!("a run is open") };
-    write(&Shared { recipe: pair.view.recipe(), acts: record.log, at_us: record.now_us })
+    let Report::Record(record) = pair.send(PlaybackCommand::Record.into()) else { panic!("a run is open") };
+    write(&Shared { recipe: pair.sim.recipe(), acts: record.log, at_us: record.now_us })
         .expect("within the size limit")
 }
 
@@ -546,18 +592,28 @@ fn link_reproduces_run_with_setting_changes() {
     let mut other = Pair::new();
     let opened = read(&link).expect("the query contains a run").expect("the input is valid");
     other.dispatch(Action::OpenLink(Ok(Box::new(opened))));
-    while other.view.now_us < pair.view.now_us {
-        let look = other.view.look();
-        other.execute(vec![Command::Advance { to_us: pair.view.now_us, look }]);
+    while other.sim.viewer.latest.now_us < pair.sim.viewer.latest.now_us {
+        other.execute(vec![PlaybackCommand::Advance { to_us: pair.sim.viewer.latest.now_us }.into()]);
     }
-    assert!(!other.view.playing && other.view.linked == Some(other.view.run));
-    assert_eq!(other.view.link_note, Some(LinkNote::Opened(pair.view.series.operations().len() + 1)));
-    let figures = |view: &View| (view.spread, view.parts, view.totals, view.preset, view.recipe());
-    assert_eq!(figures(&other.view), figures(&pair.view));
-    assert_eq!(other.view.parts, 3, "the partition is restored exactly, not as halves");
+    assert!(!other.sim.viewer.playback.playing && other.sim.linked == Some(other.sim.viewer.run));
+    assert_eq!(
+        other.sim.link_note,
+        Some(LinkNote::Opened(pair.sim.viewer.latest.series.operations().len() + 1))
+    );
+    let figures = |sim: &Simulation| {
+        (
+            sim.viewer.latest.spread,
+            sim.viewer.latest.parts,
+            sim.viewer.latest.totals,
+            sim.origin.preset,
+            sim.recipe(),
+        )
+    };
+    assert_eq!(figures(&other.sim), figures(&pair.sim));
+    assert_eq!(other.sim.viewer.latest.parts, 3, "the partition is restored exactly, not as halves");
     other.dispatch(Action::NewRun);
     other.play(3);
-    assert_eq!(other.view.parts, 3, "a new run keeps the exact partition");
+    assert_eq!(other.sim.viewer.latest.parts, 3, "a new run keeps the exact partition");
 }
 
 #[test]
@@ -574,16 +630,15 @@ fn linked_run_shows_settings_at_link_time() {
     other.dispatch(Action::OpenLink(Ok(Box::new(
         read(&link).expect("the query contains a run").expect("the input is valid"),
     ))));
-    while let Some(to_us) = other.view.goal_us {
-        let look = other.view.look();
-        other.execute(vec![Command::Advance { to_us, look }]);
+    while let Some(to_us) = other.sim.viewer.playback.goal_us {
+        other.execute(vec![PlaybackCommand::Advance { to_us }.into()]);
     }
     let shown = |pair: &Pair| {
-        let scenario = pair.view.scenario.as_ref().expect("a run is open");
-        (pair.view.now_us, pair.view.setup.clone(), scenario.tuning, scenario.network)
+        let scenario = pair.sim.viewer.scenario().expect("a run is open");
+        (pair.sim.viewer.latest.now_us, pair.sim.settings.setup.clone(), scenario.tuning, scenario.network)
     };
     assert_eq!(shown(&other), shown(&pair));
-    assert!(!other.view.seeking_link && other.view.recipe() == pair.view.recipe());
+    assert!(!other.sim.viewer.playback.seeking_link && other.sim.recipe() == pair.sim.recipe());
     // Once the simulation in the shared URL has been restored, the settings panel must keep the user's own
     // edits again.
     other.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));
@@ -592,89 +647,7 @@ fn linked_run_shows_settings_at_link_time() {
 }
 
 #[test]
-fn recording_opens_and_invalid_file_changes_nothing() {
-    let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
-    let open = |pair: &mut Pair, text: &str| {
-        let given = Given { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) };
-        for command in pair.view.dispatch(Action::OpenFile(Box::new(given))) {
-            match pair.worker.execute(command) {
-                Report::Opened { run, opened: Ok(facts) } => {
-                    let commands = pair.view.take_opened(run, *facts);
-                    pair.execute(commands);
-                }
-                Report::Opened { opened: Err(why), .. } => pair.view.not_opened = Some(why),
-                other => panic!("{other:?}"),
-            }
-        }
-    };
-    open(
-        &mut pair,
-        "{\"at\":1000000,\"node\":\"a\",\"event\":\"crashed\"}\n{\"at\":3000000,\"node\":\"b\",\"event\":\"paused\"}",
-    );
-    assert_eq!((pair.view.run, pair.view.nodes(), pair.view.spread.up), (1, 2, 2));
-    pair.dispatch(Action::Seek(2_000_000));
-    assert_eq!((pair.view.now_us, pair.view.spread.up), (2_000_000, 1));
-    open(&mut pair, "no trace");
-    assert!(
-        pair.view
-            .not_opened
-            .as_ref()
-            .is_some_and(|(name, why)| name == "run.jsonl" && why.contains("not a recording"))
-    );
-    assert_eq!((pair.view.run, pair.view.nodes(), pair.view.now_us), (1, 2, 2_000_000));
-    pair.dispatch(Action::Select(Some(1)));
-    pair.fault("k");
-    assert!(pair.view.refused.as_ref().is_some_and(|why| why.contains("read-only")));
-}
-
-const CRASHED: &str = "{\"at\":1000000,\"node\":\"a\",\"event\":\"crashed\"}";
-
-fn file(text: &str) -> Action {
-    Action::OpenFile(Box::new(Given { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) }))
-}
-
-#[test]
-fn last_valid_of_two_pending_files_is_played() {
-    for (last, nodes) in [(CRASHED, 1), ("no trace", 2)] {
-        let mut pair =
-            Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
-        let both = format!("{CRASHED}\n{{\"at\":3000000,\"node\":\"b\",\"event\":\"crashed\"}}");
-        let commands = [pair.view.dispatch(file(&both)), pair.view.dispatch(file(last))].concat();
-        let reports: Vec<Report> = commands.into_iter().map(|command| pair.worker.execute(command)).collect();
-        for report in reports {
-            let Report::Opened { run, opened } = report else { panic!("{report:?}") };
-            if let Ok(facts) = opened {
-                let commands = pair.view.take_opened(run, *facts);
-                pair.execute(commands);
-            }
-        }
-        pair.dispatch(Action::Seek(1_000_000));
-        assert_eq!((pair.view.nodes(), pair.view.now_us), (nodes, 1_000_000), "then {last}");
-        assert_eq!(pair.view.spread.up, nodes - 1, "frames are still applied after opening {last}");
-    }
-}
-
-#[test]
-fn replay_restarts_empty_after_worker_failure() {
-    let mut pair = Pair { view: View::for_replay(), worker: Worker::Plays(Box::new(Player::new(|| 0.0))) };
-    let mut open = |view: &mut View| {
-        let commands = view.dispatch(file(CRASHED));
-        let Report::Opened { run, opened: Ok(facts) } = pair.worker.execute(commands[0].clone()) else {
-            panic!("a valid trace")
-        };
-        view.take_opened(run, *facts);
-    };
-    let view = &mut pair.view;
-    open(view);
-    assert_eq!((view.run, view.nodes()), (1, 1));
-    assert_eq!(view.begin_again(), Vec::new());
-    assert!(!view.has_run() && view.nodes() == 0);
-    for action in [Action::NewRun, Action::NewSeed(3), Action::Preset("partition".into())] {
-        assert_eq!(view.dispatch(action), Vec::new());
-        assert!(view.scenario.is_none());
-    }
-    open(view);
-    assert_eq!((view.run, view.nodes()), (2, 1), "run numbers are not reused");
-    let (mut lab, _) = View::new();
-    assert!(matches!(lab.begin_again()[..], [Command::Start { run: 2, .. }]));
+fn simulation_restarts_after_worker_failure() {
+    let (mut sim, _) = Simulation::new();
+    assert!(matches!(sim.restart()[..], [Command::Simulation(SimCommand::Start { run: 2, .. })]));
 }

@@ -1,14 +1,18 @@
 //! The story: an eight-step gossip tutorial. Each scene applies operations to a simulated cluster, plays
 //! until they take effect, and describes the result with figures measured in that simulation.
 
+use crate::draw::views::ViewKind;
 use crate::format::{hops, span};
-use crate::lab::model::action::{Action, Side, ViewKind};
-use crate::lab::model::presets::{self, REAL_TIME, SLOW};
-use crate::lab::model::state::View;
+use crate::lab::model::action::Action;
+use crate::lab::model::presets;
+use crate::lab::model::state::Simulation;
 pub use crate::lab::model::story_state::Move;
 use crate::lab::model::story_state::{Phase, Story};
 use crate::protocol::{Command, Operation};
 use crate::route::{Route, Section};
+use crate::viewer::model::action::Side;
+use crate::viewer::model::action::ViewAction;
+use crate::viewer::model::pace::{REAL_TIME, SLOW};
 use rumormill_core::Strategy;
 
 /// The number of steps in the tutorial.
@@ -37,11 +41,11 @@ struct Scene {
     view_kind: ViewKind,
     speed: f64,
     operations: fn() -> Vec<Operation>,
-    is_over: fn(&View) -> bool,
+    is_over: fn(&Simulation) -> bool,
     /// The caption shown while this scene is playing. Once the scene has ended, the text from `result`
     /// replaces it.
     during: &'static str,
-    result: fn(&View, &Story) -> String,
+    result: fn(&Simulation, &Story) -> String,
 }
 
 const FIRST: Scene = Scene {
@@ -85,15 +89,15 @@ const HEAL: Scene = Scene {
     at_ms: 8_500,
     speed: CALM,
     operations: || vec![Operation::Heal],
-    is_over: |view| view.spread.converged,
+    is_over: |sim| sim.viewer.latest.spread.converged,
     during: "Every second, each node compares a hash of its data with another node. If the hashes differ, \
         they exchange the missing writes. This is anti-entropy.",
-    result: |view, _| {
+    result: |sim, _| {
         format!(
             "Anti-entropy sent the missing writes, and all {} nodes agree. The drink is coffee, the \
              later write (last-writer-wins). Both visits count, because the counter is a CRDT: a data \
              type whose copies merge automatically.",
-            view.spread.up
+            sim.viewer.latest.spread.up
         )
     },
     ..CUT
@@ -109,13 +113,13 @@ const SCENES: &[Scene] = &[
         operations: Vec::new,
         is_over: has_spread,
         during: "n00 sends the write to several nodes, and some of them forward it to the rest.",
-        result: |view, _| {
+        result: |sim, _| {
             format!(
                 "n00 sent the write to several nodes, and some of them forwarded it: a gossip broadcast. \
                  All {} have it after {} and {}. Ten times as many nodes need one more hop.",
-                view.spread.up,
-                hops(view.spread.hops),
-                span(took_us(view))
+                sim.viewer.latest.spread.up,
+                hops(sim.viewer.latest.spread.hops),
+                span(took_us(sim))
             )
         },
         ..FIRST
@@ -140,13 +144,13 @@ const SCENES: &[Scene] = &[
         at_ms: 1_500,
         speed: SLOW - 0.3,
         operations: || vec![write(0, "juice")],
-        is_over: |view| view.spread.informed >= 40,
+        is_over: |sim| sim.viewer.latest.spread.informed >= 40,
         during: "n00 sends to the same nodes as before. Its message to n20 is lost.",
-        result: |view, _| {
+        result: |sim, _| {
             format!(
                 "The message to n20 was lost, and {} nodes are still waiting: their replicas are \
                  stale. Click a hollow node to see why.",
-                view.spread.up - view.spread.informed
+                sim.viewer.latest.spread.up - sim.viewer.latest.spread.informed
             )
         },
         ..FIRST
@@ -161,13 +165,13 @@ const SCENES: &[Scene] = &[
         operations: Vec::new,
         is_over: has_spread,
         during: "n00 detects that its link to n20 is broken, and sends to the nine nodes itself.",
-        result: |view, _| {
+        result: |sim, _| {
             format!(
                 "n00 detected the broken link and sent to the nine nodes itself. All {} have the \
                  write after {}. This is fault tolerance: a write is lost only if every node that has \
                  it loses its data.",
-                view.spread.up,
-                span(took_us(view))
+                sim.viewer.latest.spread.up,
+                span(took_us(sim))
             )
         },
         ..FIRST
@@ -176,7 +180,7 @@ const SCENES: &[Scene] = &[
     Scene {
         button: "Write on the right",
         operations: || vec![visit(0), write(0, "tea")],
-        is_over: |view| view.spread.informed >= 24,
+        is_over: |sim| sim.viewer.latest.spread.informed >= 24,
         during: "n00 sets the drink to tea and counts a visit.",
         result: |_, _| {
             "n00 has set the drink to tea and counted a visit. Its half has the write and is green. \
@@ -189,7 +193,7 @@ const SCENES: &[Scene] = &[
         button: "Write on the left",
         at_ms: 5_500,
         operations: || vec![visit(25), write(25, "coffee")],
-        is_over: |view| view.spread.informed >= 25,
+        is_over: |sim| sim.viewer.latest.spread.informed >= 25,
         during: "n25 sets the drink to coffee and counts a visit. Green nodes have this latest write.",
         result: |_, _| {
             "The green half has coffee, the hollow half has tea, and each has counted one visit. The \
@@ -205,12 +209,12 @@ const SCENES: &[Scene] = &[
         button: "What if it had healed sooner?",
         at_ms: 6_500,
         during: "The run rewinds, and the partition heals two seconds earlier.",
-        result: |view, story| {
+        result: |sim, story| {
             format!(
                 "With the earlier heal, all nodes have coffee {} after the write instead of {}. This \
                  is a deterministic simulation: you can drag the timeline back in any run and try \
                  something else. Both branches are kept below.",
-                span(took_us(view)),
+                span(took_us(sim)),
                 span(story.took_before_us)
             )
         },
@@ -225,12 +229,12 @@ const SCENES: &[Scene] = &[
         speed: REAL_TIME,
         is_over: has_spread,
         during: "This cluster does not broadcast. Each node only compares its data with one other node every second.",
-        result: |view, _| {
+        result: |sim, _| {
             format!(
                 "Anti-entropy alone took {} in this run, but it repairs any loss. A broadcast is \
                  fast, but can lose messages. Nodes use both, so all replicas converge: eventual \
                  consistency.",
-                span(took_us(view))
+                span(took_us(sim))
             )
         },
         ..FIRST
@@ -254,15 +258,10 @@ pub fn address() -> String {
     Route::to(Section::Lab, "story=1").to_string()
 }
 
-impl View {
+impl Simulation {
     /// Returns the current tutorial step, or `None` if the tutorial is closed or the user has interrupted it.
     pub fn story_step(&self) -> Option<u8> {
         self.story.filter(|story| story.phase != Phase::Left).map(|story| SCENES[story.scene].step)
-    }
-
-    /// Returns `true` if the time bar shows the theoretical curve. The tutorial does not explain it.
-    pub fn shows_theory(&self) -> bool {
-        self.story_step().is_none()
     }
 
     /// Returns the caption of the current tutorial scene, if the tutorial is open.
@@ -306,10 +305,11 @@ impl View {
         };
         let Scene { view_kind, speed, .. } = SCENES[scene];
         let mut commands = if goes_on { Vec::new() } else { self.catch_up(scene) };
-        (self.view_kind, self.view_kind_is_own, self.speed) = (view_kind, true, speed);
-        (self.write, self.side) = (None, Side::Home);
+        (self.viewer.display.view_kind, self.viewer.display.view_kind_is_own, self.viewer.playback.speed) =
+            (view_kind, true, speed);
+        (self.viewer.selection.write, self.viewer.display.side) = (None, Side::Home);
         self.story = Some(Story { scene, phase: Phase::CatchingUp, took_before_us: 0 });
-        commands.extend(self.select(None));
+        commands.extend(self.viewer.select(None));
         commands
     }
 
@@ -321,27 +321,29 @@ impl View {
         let script =
             before.clone().flat_map(|it| (it.operations)().into_iter().map(|what| (it.at_ms * 1_000, what)));
         self.load(&presets::all()[0]);
-        (self.setup.strategy, self.script, self.script_is_exact) = (strategy, script.collect(), true);
-        (self.changed, self.slow_motion) = (strategy != FIRST.strategy, false);
+        (self.settings.setup.strategy, self.origin.script, self.origin.script_is_exact) =
+            (strategy, script.collect(), true);
+        (self.settings.changed, self.viewer.playback.slow_motion) = (strategy != FIRST.strategy, false);
         let commands = self.start();
         let later = before.map(|before| before.at_ms).find(|before_ms| *before_ms > at_ms);
-        self.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
+        self.viewer.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
         commands
     }
 
     /// Moves the current scene to its next phase after a worker report. Returns the commands to send, or
     /// `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
-        let mut story = self
-            .story
-            .filter(|_| self.reported_run == self.run && self.seek_us.or(self.goal_us).is_none())?;
-        let (scene, done) = (&SCENES[story.scene], self.done().count());
-        let (operations, mut commands) = ((scene.operations)(), self.request_report());
+        let mut story = self.story.filter(|_| {
+            self.viewer.latest.run == self.viewer.run
+                && self.viewer.playback.seek_us.or(self.viewer.playback.goal_us).is_none()
+        })?;
+        let (scene, done) = (&SCENES[story.scene], self.viewer.done().count());
+        let (operations, mut commands) = ((scene.operations)(), self.viewer.request_report());
         story.phase = match story.phase {
             Phase::CatchingUp if operations.is_empty() => Phase::Acting(done),
             Phase::CatchingUp => {
                 story.took_before_us = took_us(self);
-                self.seek(scene.at_ms * 1_000);
+                self.viewer.seek(scene.at_ms * 1_000);
                 Phase::Seeking
             }
             Phase::Seeking => {
@@ -351,11 +353,11 @@ impl View {
             }
             Phase::Acting(expected) if done < expected => return None,
             Phase::Acting(_) | Phase::Playing if (scene.is_over)(self) => {
-                self.pause_playback();
+                self.viewer.playback.pause();
                 Phase::Over
             }
             Phase::Acting(_) => {
-                self.playing = true;
+                self.viewer.playback.playing = true;
                 Phase::Playing
             }
             Phase::Playing | Phase::Over | Phase::Left => return None,
@@ -367,37 +369,30 @@ impl View {
     /// Interrupts the tutorial if `action` changes the playback position or the simulation, because the
     /// tutorial's captions would no longer match what is shown.
     pub(super) fn leave_story_for(&mut self, action: &Action) {
-        use Action as A;
         let Some(story) = &mut self.story else { return };
         match action {
-            A::Preset(_) | A::TakeOver(_) | A::OpenLink(Ok(_)) => self.story = None,
-            A::Story(_)
-            | A::ViewQuery(_)
-            | A::ViewKind(_)
-            | A::Window(_)
-            | A::Side(_)
-            | A::Back
-            | A::Help(_) => {}
-            A::Select(_)
-            | A::SelectBy(_)
-            | A::SelectByRows(_)
-            | A::Message(_)
-            | A::MessageOf(..)
-            | A::Speed(_) => {}
-            A::Pause if story.phase == Phase::Over => {}
-            A::PlayPause if story.phase == Phase::Playing => {}
+            Action::Preset(_) | Action::TakeOver(_) | Action::OpenLink(Ok(_)) => self.story = None,
+            Action::Story(_) => {}
+            Action::View(action) if action.only_inspects() => {}
+            Action::View(ViewAction::Pause) if story.phase == Phase::Over => {}
+            Action::View(ViewAction::PlayPause) if story.phase == Phase::Playing => {}
             _ => story.phase = Phase::Left,
         }
     }
 }
 
-fn has_spread(view: &View) -> bool {
-    view.spread.complete_us.is_some()
+fn has_spread(sim: &Simulation) -> bool {
+    sim.viewer.latest.spread.complete_us.is_some()
 }
 
 /// Returns how long the latest write took to reach all nodes.
-fn took_us(view: &View) -> u64 {
-    view.spread.complete_us.zip(view.spread.since_us).map_or(0, |(end_us, since_us)| end_us - since_us)
+fn took_us(sim: &Simulation) -> u64 {
+    sim.viewer
+        .latest
+        .spread
+        .complete_us
+        .zip(sim.viewer.latest.spread.since_us)
+        .map_or(0, |(end_us, since_us)| end_us - since_us)
 }
 
 fn write(node: u32, drink: &str) -> Operation {

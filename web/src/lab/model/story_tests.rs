@@ -1,29 +1,36 @@
 use super::*;
 use crate::lab::model::action::QuickAction;
 use crate::lab::model::state::tests::Pair;
+use crate::viewer::model::view_query::ViewQuery;
 
 /// Navigates the tutorial as `wish` requests, plays the scene to its end and returns the caption.
 fn go(pair: &mut Pair, wish: Move) -> String {
     pair.dispatch(Action::Story(wish));
     for _ in 0..2_000 {
-        let commands = pair.view.advance_story().unwrap_or_default();
-        let seek = pair.view.take_seek();
+        let commands = pair.sim.advance_story().unwrap_or_default();
+        let seek = pair.sim.viewer.take_seek();
         pair.execute(commands.into_iter().chain(seek).collect());
-        let caption = pair.view.story_caption().expect("the story is open");
+        let caption = pair.sim.story_caption().expect("the story is open");
         if !caption.is_playing {
             return caption.text;
         }
-        let next_us = pair.view.playing.then_some(pair.view.now_us + 5_000);
-        pair.play_to(pair.view.goal_us.or(next_us).unwrap_or(0));
+        let next_us = pair.sim.viewer.playback.playing.then_some(pair.sim.viewer.latest.now_us + 5_000);
+        pair.play_to(pair.sim.viewer.playback.goal_us.or(next_us).unwrap_or(0));
     }
-    panic!("{:?} does not finish", pair.view.story);
+    panic!("{:?} does not finish", pair.sim.story);
 }
 
 /// Returns the values stored on `node`.
 fn values(pair: &mut Pair, node: u32) -> String {
-    pair.dispatch(Action::Select(Some(node)));
-    let inside =
-        pair.view.detail.as_ref().and_then(|detail| detail.inside.as_ref()).expect("the node is running");
+    pair.dispatch(ViewAction::Select(Some(node)));
+    let inside = pair
+        .sim
+        .viewer
+        .latest
+        .detail
+        .as_ref()
+        .and_then(|detail| detail.inside.as_ref())
+        .expect("the node is running");
     inside.entries.iter().map(|entry| entry.value.trim_matches('"')).collect::<Vec<_>>().join(" ")
 }
 
@@ -31,37 +38,47 @@ fn values(pair: &mut Pair, node: u32) -> String {
 fn captions_match_simulated_run() {
     let pair = &mut Pair::new();
     go(pair, Move::To(1));
-    assert_eq!(pair.view.spread.informed, 1);
+    assert_eq!(pair.sim.viewer.latest.spread.informed, 1);
     assert!(go(pair, Move::Next).contains("All 50 have it after 2 hops and 200 ms"));
     go(pair, Move::Next);
-    assert_eq!((pair.view.spread.up, &pair.view.suspect), (49, &None), "the crash is not detected yet");
+    assert_eq!(
+        (pair.sim.viewer.latest.spread.up, &pair.sim.viewer.latest.suspect),
+        (49, &None),
+        "the crash is not detected yet"
+    );
     assert!(go(pair, Move::Next).contains("9 nodes are still waiting"));
-    pair.dispatch(Action::Select(Some(25)));
+    pair.dispatch(ViewAction::Select(Some(25)));
     let why = pair
-        .view
+        .sim
+        .viewer
+        .latest
         .detail
         .as_ref()
         .and_then(|detail| detail.why.clone())
         .expect("the node is missing the write");
     assert_eq!(why.because, "n20, which forwards to n25, is not running.");
     go(pair, Move::Next);
-    assert_eq!(pair.view.parents().expect("the propagation tree is shown")[21..30], [Some(0); 9]);
+    assert_eq!(pair.sim.viewer.parents().expect("the propagation tree is shown")[21..30], [Some(0); 9]);
     for _ in 0..3 {
         go(pair, Move::Next);
     }
     assert_eq!([24, 49].map(|node| values(pair, node)), ["tea 1", "coffee 1"]);
     go(pair, Move::Next);
     assert_eq!(
-        ([24, 49].map(|node| values(pair, node)), pair.view.branches.len()),
+        ([24, 49].map(|node| values(pair, node)), pair.sim.viewer.latest.branches.len()),
         (["coffee 2"; 2].map(String::from), 1)
     );
-    let before_us = took_us(&pair.view);
+    let before_us = took_us(&pair.sim);
     assert!(go(pair, Move::Next).contains(&format!("instead of {}.", span(before_us))));
-    assert!(took_us(&pair.view) < before_us && pair.view.branches.len() == 2);
+    assert!(took_us(&pair.sim) < before_us && pair.sim.viewer.latest.branches.len() == 2);
     go(pair, Move::Next);
-    assert!(took_us(&pair.view) > 2_000_000 && pair.view.story_step() == Some(STEPS));
+    assert!(took_us(&pair.sim) > 2_000_000 && pair.sim.story_step() == Some(STEPS));
     pair.dispatch(Action::Story(Move::Close));
-    assert_eq!(pair.view.setup.strategy, Strategy::Hybrid, "closing the story restores the default strategy");
+    assert_eq!(
+        pair.sim.settings.setup.strategy,
+        Strategy::Hybrid,
+        "closing the story restores the default strategy"
+    );
 }
 
 #[test]
@@ -69,7 +86,7 @@ fn linked_step_matches_sequential_playback() {
     let (mut walked, mut step) = (Pair::new(), 0);
     for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
         let caption = go(&mut walked, wish);
-        if walked.view.story_step() > Some(step) {
+        if walked.sim.story_step() > Some(step) {
             step += 1;
             assert_eq!(go(&mut Pair::new(), Move::To(step)), caption);
         }
@@ -83,7 +100,19 @@ fn changing_run_leaves_story_and_allows_return() {
     let caption = go(pair, Move::To(3));
     pair.dispatch(Action::Try(QuickAction::Cut));
     let (_, back) =
-        pair.view.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
-    assert_eq!((pair.view.story_step(), pair.view.spread.up, pair.view.spread.cut), (None, 49, true));
-    assert_eq!((go(pair, back), pair.view.spread.cut), (caption, false));
+        pair.sim.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
+    assert_eq!(
+        (pair.sim.story_step(), pair.sim.viewer.latest.spread.up, pair.sim.viewer.latest.spread.cut),
+        (None, 49, true)
+    );
+    assert_eq!((go(pair, back), pair.sim.viewer.latest.spread.cut), (caption, false));
+}
+
+#[test]
+fn leaving_last_step_by_url_starts_a_run() {
+    let pair = &mut Pair::new();
+    go(pair, Move::To(STEPS));
+    pair.dispatch(ViewAction::ViewQuery(ViewQuery::default()));
+    assert_eq!(pair.sim.viewer.latest.run, pair.sim.viewer.run);
+    assert_eq!(pair.sim.viewer.latest.spread.since_us, None);
 }

@@ -2,12 +2,14 @@
 //! and the most common settings.
 
 use crate::compare::cases;
-use crate::lab::model::action::{Action, QuickAction, Side};
+use crate::lab::model::action::{Action, QuickAction};
 use crate::lab::model::presets;
 use crate::route::{Route, Section};
 use crate::setup::{Errors, Field, Setup};
 use crate::ui::settings::Form;
-use crate::ui::{self, Button, ButtonKind, IconName, Notice, Panel, Tone};
+use crate::ui::{Button, ButtonKind, IconName, Notice, Panel, Tone};
+use crate::viewer::model::action::Side;
+use crate::viewer::panel::navigation::{way, ways};
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -29,6 +31,7 @@ pub struct HomePanelProps {
 #[component]
 pub fn HomePanel(props: &HomePanelProps) -> Html {
     let on = &props.on;
+    let on_view = on.reform(Action::View);
     let preset = presets::find(props.preset);
     let attempt = |label: &'static str, icon, testid: &'static str, title: &'static str, trial| {
         html! { <Button {label} {icon} {testid} {title} onclick={on.reform(move |()| Action::Try(trial))} /> }
@@ -65,30 +68,10 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                     <a class="way" href={Route::to(Section::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
                         { "Compare strategies" }
                     </a>
-                    { way("More settings", "open-settings", Side::Settings, on) }
-                    { ways(on) }
+                    { way("More settings", "open-settings", Side::Settings, &on_view) }
+                    { ways(&on_view) }
                 </nav>
             </div>
         </Panel>
     }
-}
-
-/// Renders the buttons that open the events and statistics panels.
-pub(in crate::lab) fn ways(on: &Callback<Action>) -> Html {
-    html! {
-        <>
-            { way("Events", "open-events", Side::Events, on) }
-            { way("Statistics", "open-figures", Side::Figures, on) }
-        </>
-    }
-}
-
-fn way(label: &'static str, testid: &'static str, side: Side, on: &Callback<Action>) -> Html {
-    let onclick = on.reform(move |_: MouseEvent| Action::Side(side));
-    ui::way(label, testid, onclick)
-}
-
-/// Renders the button that closes the current side panel and returns to the previous one.
-pub(in crate::lab) fn back(on: &Callback<Action>) -> Html {
-    ui::back("side-back", on.reform(|()| Action::Back))
 }

@@ -1,20 +1,68 @@
-//! Buttons for node faults.
+//! The controls for writes and faults that the Lab adds to the viewer's inspector and node table.
 
 use crate::browser::element;
 use crate::lab::model::action::{Action, Form};
 use crate::lab::model::faults::{FAULTS, Fault};
 use crate::lab::model::keys::OTHER_ID;
 use crate::protocol::NodeState;
-use crate::ui::{Button, ButtonKind};
+use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
+/// Renders the inspector's controls for a node in `state`.
+pub(crate) fn node_actions(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
+    html! {
+        <>
+            <div class="buttons">{ buttons(state, form, on, |fault| fault.icon.is_some()) }</div>
+            if state.is_up() {
+                { write_form(form, on) }
+                { more_actions(state, form, on) }
+            }
+        </>
+    }
+}
+
+/// Renders the fault buttons in a row of the node table.
+pub(crate) fn row_actions(node: u32, state: NodeState, on: &Callback<Action>) -> Html {
+    let faults = FAULTS.iter().filter(|fault| fault.icon.is_some() && (fault.applies)(state));
+    let buttons = faults.map(|fault| {
+        html! {
+            <Button label={fault.label} icon={fault.icon} icon_only=true testid={format!("{}-{node}", fault.name)}
+                onclick={on.reform(move |()| Action::Fault(fault, Some(node)))} />
+        }
+    });
+    buttons.collect()
+}
+
+/// Renders the form for writing a key or incrementing a counter on the selected node.
+fn write_form(form: &Form, on: &Callback<Action>) -> Html {
+    let submit = on.reform(|event: SubmitEvent| {
+        event.prevent_default();
+        Action::Write
+    });
+    let key = on.reform(|event: InputEvent| Action::Key(element::value(&event)));
+    let value = on.reform(|event: InputEvent| Action::Value(element::value(&event)));
+    let counter = on.reform(|event: InputEvent| Action::Counter(element::value(&event)));
+    html! {
+        <form class="write-form" onsubmit={submit}>
+            <label class="sr-only" for="write-key">{ "Key" }</label>
+            <input class="input" id="write-key" data-testid="write-key" value={form.key.clone()} oninput={key}
+                autocomplete="off" spellcheck="false" />
+            <span aria-hidden="true">{ "=" }</span>
+            <label class="sr-only" for="write-value">{ "Value" }</label>
+            <input class="input" id="write-value" data-testid="write-value" value={form.value.clone()}
+                oninput={value} autocomplete="off" spellcheck="false" />
+            <Button label="Write" icon={IconName::Write} shortcut="w" testid="write" submits=true />
+            <label class="sr-only" for="counter-key">{ "Counter" }</label>
+            <input class="input counter-key" id="counter-key" data-testid="counter-key"
+                value={form.counter.clone()} oninput={counter} autocomplete="off" spellcheck="false" />
+            <Button label="Increment" icon={IconName::Plus} shortcut="i" testid="increment"
+                onclick={on.reform(|()| Action::Increment)} />
+        </form>
+    }
+}
+
 /// Renders a button for each fault that matches `is_wanted` and applies in `state`.
-pub(in crate::lab) fn buttons(
-    state: NodeState,
-    form: &Form,
-    on: &Callback<Action>,
-    is_wanted: fn(&Fault) -> bool,
-) -> Html {
+fn buttons(state: NodeState, form: &Form, on: &Callback<Action>, is_wanted: fn(&Fault) -> bool) -> Html {
     let button = |fault: &'static Fault| {
         let kind = if form.between == Some(fault) { ButtonKind::Primary } else { ButtonKind::Plain };
         html! {
@@ -26,7 +74,7 @@ pub(in crate::lab) fn buttons(
 }
 
 /// Renders the collapsed list of less common faults.
-pub(in crate::lab) fn node_actions(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
+fn more_actions(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
     html! {
         <details class="node-acts" data-testid="node-acts">
             <summary>{ "More actions" }</summary>

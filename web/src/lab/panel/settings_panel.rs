@@ -2,10 +2,11 @@
 
 use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
-use crate::lab::panel::home_panel::back;
 use crate::setup::{Edit, Errors, Field, Setup, Variation};
 use crate::ui::settings::{Form, fieldset};
 use crate::ui::{Button, ButtonKind, Check, IconName, Notice, Panel, SelectField, Tone};
+use crate::viewer::model::action::ViewAction;
+use crate::viewer::panel::navigation::back;
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -23,6 +24,7 @@ pub struct SettingsPanelProps {
 #[component]
 pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
     let on = &props.on;
+    let on_view = on.reform(Action::View);
     let form = Form { prefix: "", setup: &props.setup, on: on.reform(Action::Edit) };
     let runs = html! {
         <div class="buttons run-buttons">
@@ -45,10 +47,10 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
         </div>
     };
     let slow_motion = html! {
-        <Check label="Slow motion while writes are in flight" id="legible" checked={props.slow_motion} onchange={on.reform(Action::SlowMotion)} />
+        <Check label="Slow motion while writes are in flight" id="legible" checked={props.slow_motion} onchange={on_view.reform(ViewAction::SlowMotion)} />
     };
     html! {
-        <Panel title="More settings" testid="settings" scrolls=true class="lab-settings" actions={back(on)}>
+        <Panel title="More settings" testid="settings" scrolls=true class="lab-settings" actions={back(&on_view)}>
             <div class="stack">
                 { fieldset("Random seed", [form.number(Field::Seed), runs]) }
                 if !props.errors.is_empty() {

@@ -7,7 +7,7 @@ use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
-pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
+pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
     let Caption { step, title, text, button, is_playing } = caption;
     let go = |wish| on.reform(move |()| Action::Story(wish));
     html! {

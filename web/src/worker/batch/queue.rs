@@ -3,7 +3,7 @@
 
 use super::outcome::{Outcome, Progress};
 use super::plan::Plan;
-use crate::protocol::{Command, Frame, ReportOptions};
+use crate::protocol::{Frame, PlaybackCommand, ReportOptions, Request, SimCommand};
 
 /// The simulated time by which a worker advances between checks of whether the write has reached all nodes.
 const STRIDE_US: u64 = 2_000_000;
@@ -68,7 +68,7 @@ impl Queue {
     }
 
     /// Returns the next simulation command to send to each idle worker.
-    pub fn next(&mut self, workers: usize) -> Vec<(usize, Command)> {
+    pub fn next(&mut self, workers: usize) -> Vec<(usize, Request)> {
         self.slots.resize_with(workers, Slot::default);
         let mut commands = Vec::new();
         for index in 0..workers {
@@ -79,7 +79,7 @@ impl Queue {
                 Some((plan, _)) => {
                     let now_us = self.slots[index].progress.frame.now_us;
                     let to_us = (now_us + STRIDE_US).min(self.plans[plan].end_us());
-                    Command::Advance { to_us, look: ReportOptions::default() }
+                    Request::new(PlaybackCommand::Advance { to_us }, ReportOptions::default())
                 }
                 None => {
                     let Some(job) = self.draw() else { continue };
@@ -87,13 +87,15 @@ impl Queue {
                     let (scenario, script) = self.plans[job.0].run(job.1);
                     self.slots[index] = Slot { job: Some(job), ..Slot::default() };
                     self.slots[index].progress.frame.run = self.run;
-                    Command::Start {
-                        run: self.run,
-                        scenario: Box::new(scenario),
-                        script,
-                        goes_back: false,
-                        look: ReportOptions::default(),
-                    }
+                    Request::new(
+                        SimCommand::Start {
+                            run: self.run,
+                            scenario: Box::new(scenario),
+                            script,
+                            goes_back: false,
+                        },
+                        ReportOptions::default(),
+                    )
                 }
             };
             self.slots[index].waits = true;

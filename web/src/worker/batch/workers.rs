@@ -75,7 +75,7 @@ impl Workers {
     pub fn handle(&mut self, (worker, result): WorkerEvent) -> Result<bool, String> {
         let event = match result.and_then(|bytes| protocol::decode(&bytes)) {
             Ok(Report::Frame(frame)) => Ok(self.queue.take(worker, *frame)),
-            Ok(Report::NotStarted(why)) | Err(why) => Err(why),
+            Ok(Report::Rejected(why)) | Err(why) => Err(why),
             Ok(_) => Ok(false),
         };
         if event.is_err() {

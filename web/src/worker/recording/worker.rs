@@ -1,7 +1,6 @@
-//! The Web Worker logic that plays a recording. It handles the read-only commands that the Lab's UI sends to
-//! a simulation worker, and does not depend on browser APIs.
+//! The worker that plays a recording. It does not depend on browser APIs.
 
-use crate::protocol::{self, Command, Report};
+use crate::protocol::{self, Command, PlaybackCommand, Report, ReportOptions, Request};
 use crate::worker::recording::playback::Recording;
 
 /// The state of the Web Worker that plays recordings.
@@ -24,13 +23,14 @@ impl Player {
 
     /// Executes a serialised playback command from the UI and returns the serialised response.
     pub fn respond(&mut self, bytes: &[u8]) -> Vec<u8> {
-        protocol::respond(bytes, |command| self.execute(command))
+        protocol::respond(bytes, |request| self.execute(request))
     }
 
-    pub fn execute(&mut self, command: Command) -> Report {
-        match command {
+    pub fn execute(&mut self, request: Request) -> Report {
+        match request.command {
             Command::Open { run, name, bytes } => self.open(run, name, &bytes),
-            command => self.look(command),
+            Command::Playback(command) => self.on_playback(command, &request.options),
+            Command::Simulation(_) => Report::Rejected("recordings are read-only".to_owned()),
         }
     }
 
@@ -45,34 +45,18 @@ impl Player {
         Report::Opened { run, opened }
     }
 
-    fn look(&mut self, command: Command) -> Report {
+    fn on_playback(&mut self, command: PlaybackCommand, options: &ReportOptions) -> Report {
         let started_ms = (self.clock)();
         let Some(recording) = &mut self.recording else { return Report::Idle };
-        let look = match command {
-            Command::Record => return Report::Record(Box::new(recording.record())),
-            Command::Advance { to_us, look } => {
-                recording.advance(to_us);
-                look
-            }
-            Command::Step { look } => {
-                recording.step();
-                look
-            }
-            Command::StepBack { look } => {
-                recording.step_back();
-                look
-            }
-            Command::Seek { to_us, look } => {
-                recording.seek(to_us);
-                look
-            }
-            Command::ReportOptions(look)
-            | Command::Fork { look }
-            | Command::Switch { look, .. }
-            | Command::Do { look, .. } => look,
-            _ => return Report::Idle,
-        };
-        let mut frame = recording.frame(&look);
+        match command {
+            PlaybackCommand::Advance { to_us } => recording.advance(to_us),
+            PlaybackCommand::Step => recording.step(),
+            PlaybackCommand::StepBack => recording.step_back(),
+            PlaybackCommand::Seek { to_us } => recording.seek(to_us),
+            PlaybackCommand::Report => {}
+            PlaybackCommand::Record => return Report::Record(Box::new(recording.record())),
+        }
+        let mut frame = recording.frame(options);
         frame.took_us = (((self.clock)() - started_ms) * 1_000.0) as u32;
         Report::Frame(Box::new(frame))
     }

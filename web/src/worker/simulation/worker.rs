@@ -1,7 +1,7 @@
 //! The Lab's worker, which owns the simulation and executes commands. Its clock is injected, so it can be
-//! tested natively. Recordings are handled by `replay::worker`.
+//! tested natively. Recordings are handled by `worker::recording`.
 
-use crate::protocol::{Command, Frame, Report, ReportOptions};
+use crate::protocol::{Command, Frame, PlaybackCommand, Report, ReportOptions, Request, SimCommand};
 use crate::worker::simulation::frames;
 use crate::worker::simulation::record;
 use crate::worker::simulation::timeline::{Timeline, snapshot_budget};
@@ -45,63 +45,73 @@ impl SimWorker {
 
     /// Executes an encoded command and returns the encoded report.
     pub fn respond(&mut self, bytes: &[u8]) -> Vec<u8> {
-        crate::protocol::respond(bytes, |command| self.execute(command))
+        crate::protocol::respond(bytes, |request| self.execute(request))
     }
 
-    pub fn execute(&mut self, command: Command) -> Report {
-        let started_ms = (self.clock)();
+    pub fn execute(&mut self, request: Request) -> Report {
+        match request.command {
+            Command::Playback(command) => self.on_playback(command, &request.options),
+            Command::Simulation(command) => self.on_simulation(command, &request.options),
+            Command::Open { .. } => Report::Rejected("the simulator cannot open a recording".to_owned()),
+        }
+    }
+
+    fn on_playback(&mut self, command: PlaybackCommand, options: &ReportOptions) -> Report {
         match command {
-            Command::TraceHash { id, name } => trace_hash(id, &name),
-            Command::Start { run, scenario, script, goes_back, look } => {
-                match Timeline::new(run, *scenario, script) {
-                    Ok(timeline) => {
-                        self.timeline = Some(timeline.with_room(if goes_back { self.room_bytes } else { 0 }));
-                        self.report(&look, started_ms)
-                    }
-                    Err(why) => Report::NotStarted(why),
-                }
-            }
-            Command::Advance { to_us, look } => self.with(&look, |timeline, clock| {
-                timeline.advance(to_us, EVENTS_MAX, || clock() - started_ms >= TICK_MS);
+            PlaybackCommand::Advance { to_us } => self.update(options, |timeline, elapsed_ms| {
+                timeline.advance(to_us, EVENTS_MAX, || elapsed_ms() >= TICK_MS);
             }),
-            Command::Step { look } => self.with(&look, |timeline, _| timeline.step()),
-            Command::StepBack { look } => self.with(&look, |timeline, _| timeline.step_back()),
-            Command::Seek { to_us, look } => self.with(&look, |timeline, clock| {
-                timeline.seek(to_us, || clock() - started_ms >= SEEK_MS);
+            PlaybackCommand::Step => self.update(options, |timeline, _| timeline.step()),
+            PlaybackCommand::StepBack => self.update(options, |timeline, _| timeline.step_back()),
+            PlaybackCommand::Seek { to_us } => self.update(options, |timeline, elapsed_ms| {
+                timeline.seek(to_us, || elapsed_ms() >= SEEK_MS);
             }),
-            Command::Fork { look } => self.with(&look, |timeline, _| timeline.fork()),
-            Command::Switch { branch, look } => self.with(&look, |timeline, clock| {
-                timeline.switch(branch as usize, || clock() - started_ms >= SEEK_MS);
-            }),
-            Command::Do { operations, look } => {
-                self.with(&look, |timeline, _| timeline.apply_all(operations))
-            }
-            Command::Record => match &self.timeline {
+            PlaybackCommand::Report => self.update(options, |_, _| ()),
+            PlaybackCommand::Record => match &self.timeline {
                 Some(timeline) => Report::Record(Box::new(record::record(timeline))),
                 None => Report::Idle,
             },
-            Command::Rerun { scenario, script, to_us, with_lines } => {
+        }
+    }
+
+    fn on_simulation(&mut self, command: SimCommand, options: &ReportOptions) -> Report {
+        match command {
+            SimCommand::Start { run, scenario, script, goes_back } => {
+                let timeline = match Timeline::new(run, *scenario, script) {
+                    Ok(timeline) => timeline,
+                    Err(why) => return Report::Rejected(why),
+                };
+                self.timeline = Some(timeline.with_room(if goes_back { self.room_bytes } else { 0 }));
+                self.update(options, |_, _| ())
+            }
+            SimCommand::Fork => self.update(options, |timeline, _| timeline.fork()),
+            SimCommand::Switch { branch } => self.update(options, |timeline, elapsed_ms| {
+                timeline.switch(branch as usize, || elapsed_ms() >= SEEK_MS);
+            }),
+            SimCommand::Do { operations } => {
+                self.update(options, |timeline, _| timeline.apply_all(operations))
+            }
+            SimCommand::Rest => self.update(options, |timeline, _| timeline.thin(0)),
+            SimCommand::TraceHash { id, name } => trace_hash(id, &name),
+            SimCommand::Rerun { scenario, script, to_us, with_lines } => {
                 Report::Replayed(record::rerun(*scenario, &script, to_us, with_lines))
             }
-            Command::Rest { look } => self.with(&look, |timeline, _| timeline.thin(0)),
-            Command::ReportOptions(look) => self.report(&look, started_ms),
-            Command::Open { .. } => Report::Idle,
         }
     }
 
-    /// Calls `does` on the current simulation, if there is one, and returns a report for the UI.
-    fn with(&mut self, look: &ReportOptions, does: impl FnOnce(&mut Timeline, &dyn Fn() -> f64)) -> Report {
-        let started_ms = (self.clock)();
-        if let Some(timeline) = &mut self.timeline {
-            does(timeline, &*self.clock);
-        }
-        self.report(look, started_ms)
-    }
-
-    fn report(&mut self, look: &ReportOptions, started_ms: f64) -> Report {
+    /// Applies `change` to the current simulation, and reports the resulting state. The second argument of
+    /// `change` returns the real time spent so far, in milliseconds.
+    fn update(
+        &mut self,
+        options: &ReportOptions,
+        change: impl FnOnce(&mut Timeline, &dyn Fn() -> f64),
+    ) -> Report {
         let Some(timeline) = &mut self.timeline else { return Report::Idle };
-        let mut frame: Frame = frames::frame(timeline, look);
-        frame.took_us = (((self.clock)() - started_ms) * 1_000.0) as u32;
+        let started_ms = (self.clock)();
+        let elapsed_ms = || (self.clock)() - started_ms;
+        change(timeline, &elapsed_ms);
+        let mut frame: Frame = frames::frame(timeline, options);
+        frame.took_us = (elapsed_ms() * 1_000.0) as u32;
         Report::Frame(Box::new(frame))
     }
 }

@@ -9,15 +9,12 @@ fn machine() -> SimWorker {
     SimWorker::new(|| 0.0)
 }
 
-fn start(nodes: u32, script: Vec<(u64, Operation)>) -> Command {
+fn start(nodes: u32, script: Vec<(u64, Operation)>) -> Request {
     let scenario = Scenario { nodes, seed: 3, ..Scenario::default() };
-    Command::Start {
-        run: 7,
-        scenario: Box::new(scenario),
-        script,
-        goes_back: true,
-        look: ReportOptions::default(),
-    }
+    Request::new(
+        SimCommand::Start { run: 7, scenario: Box::new(scenario), script, goes_back: true },
+        ReportOptions::default(),
+    )
 }
 
 fn frame(report: Report) -> Frame {
@@ -40,9 +37,11 @@ fn frames_report_write_propagation() {
     let mut machine = machine();
     let begun = frame(machine.execute(start(9, vec![(500_000, write(0, "red"))])));
     assert_eq!((begun.run, begun.now_us, begun.marks.len(), begun.spread.up), (7, 0, 9, 9));
-    let before = frame(machine.execute(Command::Advance { to_us: 499_999, look: ReportOptions::default() }));
+    let before = frame(
+        machine.execute(Request::new(PlaybackCommand::Advance { to_us: 499_999 }, ReportOptions::default())),
+    );
     assert_eq!((before.spread.since_us, before.spread.informed), (None, 0));
-    let after = frame(machine.execute(Command::Advance { to_us: 5_000_000, look: text() }));
+    let after = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us: 5_000_000 }, text())));
     assert_eq!(after.now_us, 5_000_000);
     assert_eq!(after.done, [(500_000, write(0, "red"))]);
     assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
@@ -66,7 +65,7 @@ fn tick_length_does_not_affect_result() {
         let mut last = Frame::default();
         while to_us < 4_000_000 {
             to_us = (to_us + tick_us).min(4_000_000);
-            last = frame(machine.execute(Command::Advance { to_us, look: text() }));
+            last = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us }, text())));
         }
         last.text.expect("the data was requested").totals
     });
@@ -87,8 +86,10 @@ fn tick_ends_at_time_budget() {
     };
     let mut machine = SimWorker::new(clock);
     machine.execute(start(50, vec![]));
-    let report =
-        frame(machine.execute(Command::Advance { to_us: 60_000_000, look: ReportOptions::default() }));
+    let report = frame(
+        machine
+            .execute(Request::new(PlaybackCommand::Advance { to_us: 60_000_000 }, ReportOptions::default())),
+    );
     assert!(report.now_us > 0 && report.now_us < 60_000_000, "{}", report.now_us);
     assert!(report.took_us > 0);
 }
@@ -97,45 +98,58 @@ fn tick_ends_at_time_budget() {
 fn partition_blocks_write_until_healed() {
     let mut machine = machine();
     machine.execute(start(10, vec![]));
-    machine.execute(Command::Advance { to_us: 100_000, look: ReportOptions::default() });
-    let cut = frame(machine.execute(Command::Do {
-        operations: vec![Operation::Cut(vec![5, 6, 7, 8, 9])],
-        look: ReportOptions::default(),
-    }));
+    machine.execute(Request::new(PlaybackCommand::Advance { to_us: 100_000 }, ReportOptions::default()));
+    let cut = frame(machine.execute(Request::new(
+        SimCommand::Do { operations: vec![Operation::Cut(vec![5, 6, 7, 8, 9])] },
+        ReportOptions::default(),
+    )));
     assert_eq!(cut.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
     assert!(cut.spread.cut);
-    machine.execute(Command::Do { operations: vec![write(0, "x")], look: ReportOptions::default() });
-    let parted =
-        frame(machine.execute(Command::Advance { to_us: 8_000_000, look: ReportOptions::default() }));
+    machine
+        .execute(Request::new(SimCommand::Do { operations: vec![write(0, "x")] }, ReportOptions::default()));
+    let parted = frame(
+        machine
+            .execute(Request::new(PlaybackCommand::Advance { to_us: 8_000_000 }, ReportOptions::default())),
+    );
     assert_eq!(parted.spread.informed, 5);
-    machine.execute(Command::Do { operations: vec![Operation::Heal], look: ReportOptions::default() });
-    let healed =
-        frame(machine.execute(Command::Advance { to_us: 30_000_000, look: ReportOptions::default() }));
+    machine.execute(Request::new(
+        SimCommand::Do { operations: vec![Operation::Heal] },
+        ReportOptions::default(),
+    ));
+    let healed = frame(
+        machine
+            .execute(Request::new(PlaybackCommand::Advance { to_us: 30_000_000 }, ReportOptions::default())),
+    );
     assert_eq!((healed.spread.informed, healed.groups.len()), (10, 0));
 }
 
 #[test]
 fn invalid_commands_are_rejected_with_reason() {
     let mut machine = machine();
-    assert_eq!(machine.execute(Command::ReportOptions(ReportOptions::default())), Report::Idle);
-    assert!(matches!(machine.execute(start(0, vec![])), Report::NotStarted(why) if why.contains("0 nodes")));
+    assert_eq!(
+        machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())),
+        Report::Idle
+    );
+    assert!(matches!(machine.execute(start(0, vec![])), Report::Rejected(why) if why.contains("0 nodes")));
     machine.execute(start(3, vec![]));
-    let crash =
-        |machine: &mut SimWorker| {
-            frame(machine.execute(Command::Do {
-                operations: vec![Operation::Crash(1)],
-                look: ReportOptions::default(),
-            }))
-        };
+    let crash = |machine: &mut SimWorker| {
+        frame(machine.execute(Request::new(
+            SimCommand::Do { operations: vec![Operation::Crash(1)] },
+            ReportOptions::default(),
+        )))
+    };
     assert_eq!(crash(&mut machine).refused, None);
     let again = crash(&mut machine);
     assert!(again.refused.is_some_and(|why| why.contains("not running")));
     assert_eq!(again.marks[1].state, NodeState::Down);
-    let still_there = machine.execute(Command::ReportOptions(ReportOptions::default()));
+    let still_there = machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default()));
     assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
-    assert!(matches!(machine.execute(start(0, vec![])), Report::NotStarted(_)));
+    assert!(matches!(machine.execute(start(0, vec![])), Report::Rejected(_)));
     assert!(
-        matches!(machine.execute(Command::ReportOptions(ReportOptions::default())), Report::Frame(_)),
+        matches!(
+            machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())),
+            Report::Frame(_)
+        ),
         "the old run remains"
     );
 }
@@ -144,11 +158,17 @@ fn invalid_commands_are_rejected_with_reason() {
 fn node_can_leave_and_restart() {
     let mut machine = machine();
     machine.execute(start(4, vec![(200_000, Operation::Leave(2))]));
-    let gone = frame(machine.execute(Command::Advance { to_us: 3_000_000, look: text() }));
+    let gone = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us: 3_000_000 }, text())));
     assert_eq!(gone.marks[2].state, NodeState::Left);
     assert_eq!(gone.text.and_then(|text| text.node).and_then(|node| node.inside), None);
-    machine.execute(Command::Do { operations: vec![Operation::Restart(2)], look: ReportOptions::default() });
-    let back = frame(machine.execute(Command::Advance { to_us: 6_000_000, look: ReportOptions::default() }));
+    machine.execute(Request::new(
+        SimCommand::Do { operations: vec![Operation::Restart(2)] },
+        ReportOptions::default(),
+    ));
+    let back = frame(
+        machine
+            .execute(Request::new(PlaybackCommand::Advance { to_us: 6_000_000 }, ReportOptions::default())),
+    );
     assert_eq!(back.marks[2].state, NodeState::Alive);
 }
 
@@ -159,7 +179,7 @@ fn step_handles_one_event_or_scripted_operation() {
     let mut done = 0;
     let mut last_us = 0;
     for _ in 0..20 {
-        let step = frame(machine.execute(Command::Step { look: ReportOptions::default() }));
+        let step = frame(machine.execute(Request::new(PlaybackCommand::Step, ReportOptions::default())));
         assert!(step.now_us >= last_us);
         last_us = step.now_us;
         done += step.done.len();
@@ -172,20 +192,31 @@ fn commands_round_trip_and_garbage_is_rejected() {
     let mut machine = machine();
     let report: Report = decode(&machine.respond(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
     assert_eq!(frame(report).marks.len(), 5);
-    let report: Report =
-        decode(&machine.respond(&encode(&Command::Advance { to_us: 2_000_000, look: text() }))).unwrap();
+    let report: Report = decode(
+        &machine.respond(&encode(&Request::new(PlaybackCommand::Advance { to_us: 2_000_000 }, text()))),
+    )
+    .unwrap();
     assert!(frame(report).text.is_some_and(|text| !text.lines.is_empty()));
     let report: Report = decode(&machine.respond(&[0xff; 9])).unwrap();
-    assert!(matches!(report, Report::NotStarted(_)));
+    assert!(matches!(report, Report::Rejected(_)));
 }
 
 #[test]
 fn only_known_scenarios_have_a_hash() {
     let name = rumormill_sim::scenarios::named()[0].name.clone();
-    let hash = |name: &str| match machine().execute(Command::TraceHash { id: 4, name: name.to_owned() }) {
+    let hash = |name: &str| match machine().execute(Request::new(
+        SimCommand::TraceHash { id: 4, name: name.to_owned() },
+        ReportOptions::default(),
+    )) {
         Report::TraceHash { id: 4, hash } => hash,
         other => panic!("{other:?}"),
     };
     assert_eq!(hash(&name), trace_hash_of(&name).ok_or_else(String::new));
     assert!(hash("no such").is_err());
+}
+
+#[test]
+fn simulator_rejects_recordings() {
+    let open = Command::Open { run: 1, name: String::new(), bytes: Vec::new() };
+    assert!(matches!(machine().execute(Request::new(open, text())), Report::Rejected(_)));
 }

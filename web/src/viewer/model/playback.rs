@@ -1,0 +1,40 @@
+//! The playback controls: whether time advances, how fast, and up to where.
+
+use super::zoom::TimeRange;
+
+/// The requested playback. The position that the worker has reached is part of its reports.
+#[derive(Clone, Debug, Default)]
+pub struct Playback {
+    pub playing: bool,
+    /// Whether the default preset is playing automatically, as it does when a user who has already seen the
+    /// tutorial opens the Lab.
+    pub is_autoplay: bool,
+    /// The simulated time at which playback pauses automatically, in microseconds.
+    pub stops_us: Option<u64>,
+    /// The simulated time that the worker has yet to reach to complete a seek, or a step of one gossip round.
+    pub goal_us: Option<u64>,
+    /// The simulated time that the user wants to seek to, until that request has been sent to the worker.
+    pub seek_us: Option<u64>,
+    /// Whether a simulation opened from a shared URL is still seeking to the time stored in that URL.
+    /// Meanwhile, the replayed operations can change settings, so the settings panel must be updated to
+    /// match.
+    pub seeking_link: bool,
+    /// The playback speed, as a base-10 exponent; 0 is real time.
+    pub speed: f64,
+    /// Whether playback slows down while messages that can carry writes are in flight.
+    pub slow_motion: bool,
+    /// The part of the recording that the timeline shows, if the user has zoomed.
+    pub zoom: Option<TimeRange>,
+}
+
+impl Playback {
+    /// Pauses, and cancels any pending seek or automatic stop.
+    pub fn pause(&mut self) {
+        *self = Self { speed: self.speed, slow_motion: self.slow_motion, zoom: self.zoom, ..Self::default() };
+    }
+
+    /// Returns `true` if playback is paused and the worker has no time left to reach.
+    pub fn is_idle(&self) -> bool {
+        !self.playing && self.goal_us.is_none()
+    }
+}
