@@ -58,6 +58,8 @@ async fn new_user_can_navigate_by_visible_text() {
         read(&browser, "hollow nodes do not yet").await;
         browser.screenshot(&format!("{name}-1-arrived")).await;
         press(&browser, "Spread the write").await;
+        read(&browser, "directly to the other four nodes").await;
+        press(&browser, "Try 50 nodes").await;
         read(&browser, "All 50 have it after 2 hops").await;
         browser.screenshot(&format!("{name}-2-played")).await;
 

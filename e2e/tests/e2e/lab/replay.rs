@@ -306,3 +306,16 @@ async fn released_recording_opens_without_gaps() {
     assert_eq!(text(&browser, "recording-gaps").await, "");
     browser.assert_quiet_console().await;
 }
+
+#[tokio::test]
+async fn incomplete_recording_names_its_missing_members() {
+    let (browser, _server) = replay().await;
+    let header = json!({ "rumormill_trace": 1, "of": "shop", "known": false, "live": true, "missing": ["db-1", "web-2"] });
+    let record = json!({ "at": 1_000_000, "node": "web-1", "event": "paused" });
+    let trace = Trace::new("missing.jsonl", format!("{header}\n{record}\n").as_bytes());
+    open(&browser, &trace).await;
+    browser.text(&by_testid("recording-missing"), |text| text.contains("db-1 and web-2")).await;
+    with_axe(&browser).await;
+    check(&browser, "replay-missing").await;
+    browser.assert_quiet_console().await;
+}

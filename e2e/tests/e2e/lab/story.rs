@@ -21,6 +21,14 @@ async fn link_opens_a_story_step_and_url_follows_the_story() {
     browser.text("[data-testid=story-curves][data-done=true]", |text| text.contains("worst ")).await;
     check(&browser, "story-end").await;
     check_wording(&browser).await;
+
+    // Leaving the last step through another section starts a new run.
+    browser.click(".story a[href='#/live']").await;
+    browser.open(&format!("{}#/lab", server.url())).await;
+    let lab_status = "[data-testid=lab] [data-testid=status-chip]";
+    browser.text(lab_status, |text| text == "No writes yet").await;
+    click(&browser, "try-write").await;
+    browser.text(lab_status, |text| text == "Converged, 50 of 50").await;
     browser.assert_quiet_console().await;
 }
 

@@ -10,6 +10,7 @@ pub mod keys;
 pub mod loading;
 pub mod presets;
 pub mod state;
+pub mod scenes;
 pub mod story;
 pub mod story_state;
 mod setup_history;

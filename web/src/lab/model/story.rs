@@ -1,245 +1,21 @@
 //! The story: an eight-step gossip tutorial. Each scene applies operations to a simulated cluster, plays
 //! until they take effect, and describes the result with figures measured in that simulation.
 
-use crate::draw::views::ViewKind;
-use crate::format::{hops, span};
+use super::scenes::{DEFAULT_CLUSTER, SCENES, Scene, took_us};
 use crate::lab::model::action::Action;
 use crate::lab::model::presets;
 use crate::lab::model::state::Simulation;
 pub use crate::lab::model::story_state::Move;
 use crate::lab::model::story_state::{Phase, Story};
-use crate::protocol::{Command, Operation};
+use crate::protocol::Command;
 use crate::route::{Route, Section};
+use crate::setup::Field;
 use crate::viewer::model::action::Side;
 use crate::viewer::model::action::ViewAction;
-use crate::viewer::model::pace::{REAL_TIME, SLOW};
-use rumormill_core::Strategy;
-
-/// The number of steps in the tutorial.
-pub const STEPS: u8 = SCENES[SCENES.len() - 1].step;
-
-/// The playback speed for tutorial scenes that show several network round trips, as a base-10 exponent; 0 is
-/// real time.
-const CALM: f64 = -0.55;
 
 /// The simulated time that a tutorial scene is given to finish, in microseconds. It is used when the user
 /// jumps to a scene that rewinds the simulation, because the preceding scene must be simulated first.
 const RESULT_US: u64 = 3_000_000;
-
-/// One scene of the tutorial: its operations, view and caption. Each numbered step has one or more scenes.
-#[derive(Debug)]
-struct Scene {
-    step: u8,
-    title: &'static str,
-    /// The label of the button that leads to this scene.
-    button: &'static str,
-    /// The simulated time at which the scene starts, in milliseconds. If it is earlier than the previous
-    /// scene, the simulation rewinds and starts an alternative history.
-    at_ms: u64,
-    /// The scene's gossip strategy. If it differs from the previous scene's, a new simulation starts.
-    strategy: Strategy,
-    view_kind: ViewKind,
-    speed: f64,
-    operations: fn() -> Vec<Operation>,
-    is_over: fn(&Simulation) -> bool,
-    /// The caption shown while this scene is playing. Once the scene has ended, the text from `result`
-    /// replaces it.
-    during: &'static str,
-    result: fn(&Simulation, &Story) -> String,
-}
-
-const FIRST: Scene = Scene {
-    step: 1,
-    title: "One copy on every node",
-    button: "",
-    at_ms: 500,
-    strategy: Strategy::Hybrid,
-    view_kind: ViewKind::Tree,
-    speed: SLOW,
-    operations: || vec![write(0, "water")],
-    is_over: |_| true,
-    during: "",
-    result: |_, _| {
-        "Fifty computers, called nodes, each keep a copy of the same data: a replica. There is no \
-         leader. n00 has just written a new value. Green nodes have it; hollow nodes do not yet."
-            .into()
-    },
-};
-
-const CUT: Scene = Scene {
-    step: 5,
-    title: "The network splits",
-    button: "Split the network",
-    at_ms: 5_000,
-    view_kind: ViewKind::Ring,
-    operations: || vec![Operation::Cut((25..50).collect())],
-    result: |_, _| {
-        "No message passes between the halves: a network partition. Both halves still accept writes. \
-         A node that does not respond is first suspected, then marked down until it responds again. \
-         This failure detector is called SWIM."
-            .into()
-    },
-    ..FIRST
-};
-
-const HEAL: Scene = Scene {
-    step: 6,
-    title: "The halves reconnect",
-    button: "Heal the network",
-    at_ms: 8_500,
-    speed: CALM,
-    operations: || vec![Operation::Heal],
-    is_over: |sim| sim.viewer.latest.spread.converged,
-    during: "Every second, each node compares a hash of its data with another node. If the hashes differ, \
-        they exchange the missing writes. This is anti-entropy.",
-    result: |sim, _| {
-        format!(
-            "Anti-entropy sent the missing writes, and all {} nodes agree. The drink is coffee, the \
-             later write (last-writer-wins). Both visits count, because the counter is a CRDT: a data \
-             type whose copies merge automatically.",
-            sim.viewer.latest.spread.up
-        )
-    },
-    ..CUT
-};
-
-const SCENES: &[Scene] = &[
-    FIRST,
-    Scene {
-        step: 2,
-        title: "The write spreads",
-        button: "Spread the write",
-        speed: SLOW - 0.3,
-        operations: Vec::new,
-        is_over: has_spread,
-        during: "n00 sends the write to several nodes, and some of them forward it to the rest.",
-        result: |sim, _| {
-            format!(
-                "n00 sent the write to several nodes, and some of them forwarded it: a gossip broadcast. \
-                 All {} have it after {} and {}. Ten times as many nodes need one more hop.",
-                sim.viewer.latest.spread.up,
-                hops(sim.viewer.latest.spread.hops),
-                span(took_us(sim))
-            )
-        },
-        ..FIRST
-    },
-    Scene {
-        step: 3,
-        title: "A node crashes",
-        button: "Crash n20",
-        at_ms: 1_500,
-        operations: || vec![Operation::Crash(20)],
-        result: |_, _| {
-            "n20 has crashed, and nine nodes receive their writes through it. No other node knows \
-             yet, because failure detection takes time."
-                .into()
-        },
-        ..FIRST
-    },
-    Scene {
-        step: 4,
-        title: "The write takes a detour",
-        button: "Write again",
-        at_ms: 1_500,
-        speed: SLOW - 0.3,
-        operations: || vec![write(0, "juice")],
-        is_over: |sim| sim.viewer.latest.spread.informed >= 40,
-        during: "n00 sends to the same nodes as before. Its message to n20 is lost.",
-        result: |sim, _| {
-            format!(
-                "The message to n20 was lost, and {} nodes are still waiting: their replicas are \
-                 stale. Click a hollow node to see why.",
-                sim.viewer.latest.spread.up - sim.viewer.latest.spread.informed
-            )
-        },
-        ..FIRST
-    },
-    Scene {
-        step: 4,
-        title: "The write takes a detour",
-        button: "Continue",
-        at_ms: 1_500,
-        view_kind: ViewKind::Propagation,
-        speed: SLOW - 0.3,
-        operations: Vec::new,
-        is_over: has_spread,
-        during: "n00 detects that its link to n20 is broken, and sends to the nine nodes itself.",
-        result: |sim, _| {
-            format!(
-                "n00 detected the broken link and sent to the nine nodes itself. All {} have the \
-                 write after {}. This is fault tolerance: a write is lost only if every node that has \
-                 it loses its data.",
-                sim.viewer.latest.spread.up,
-                span(took_us(sim))
-            )
-        },
-        ..FIRST
-    },
-    CUT,
-    Scene {
-        button: "Write on the right",
-        operations: || vec![visit(0), write(0, "tea")],
-        is_over: |sim| sim.viewer.latest.spread.informed >= 24,
-        during: "n00 sets the drink to tea and counts a visit.",
-        result: |_, _| {
-            "n00 has set the drink to tea and counted a visit. Its half has the write and is green. \
-             The other half receives nothing."
-                .into()
-        },
-        ..CUT
-    },
-    Scene {
-        button: "Write on the left",
-        at_ms: 5_500,
-        operations: || vec![visit(25), write(25, "coffee")],
-        is_over: |sim| sim.viewer.latest.spread.informed >= 25,
-        during: "n25 sets the drink to coffee and counts a visit. Green nodes have this latest write.",
-        result: |_, _| {
-            "The green half has coffee, the hollow half has tea, and each has counted one visit. The \
-             replicas have diverged. Click a node to see its data."
-                .into()
-        },
-        ..CUT
-    },
-    HEAL,
-    Scene {
-        step: 7,
-        title: "Change the past",
-        button: "What if it had healed sooner?",
-        at_ms: 6_500,
-        during: "The run rewinds, and the partition heals two seconds earlier.",
-        result: |sim, story| {
-            format!(
-                "With the earlier heal, all nodes have coffee {} after the write instead of {}. This \
-                 is a deterministic simulation: you can drag the timeline back in any run and try \
-                 something else. Both branches are kept below.",
-                span(took_us(sim)),
-                span(story.took_before_us)
-            )
-        },
-        ..HEAL
-    },
-    Scene {
-        step: 8,
-        title: "Broadcast and anti-entropy",
-        button: "Why not only compare?",
-        strategy: Strategy::Random,
-        view_kind: ViewKind::Ring,
-        speed: REAL_TIME,
-        is_over: has_spread,
-        during: "This cluster does not broadcast. Each node only compares its data with one other node every second.",
-        result: |sim, _| {
-            format!(
-                "Anti-entropy alone took {} in this run, but it repairs any loss. A broadcast is \
-                 fast, but can lose messages. Nodes use both, so all replicas converge: eventual \
-                 consistency.",
-                span(took_us(sim))
-            )
-        },
-        ..FIRST
-    },
-];
 
 /// The tutorial text and button shown above the cluster diagram.
 #[derive(Clone, Debug, PartialEq)]
@@ -290,14 +66,14 @@ impl Simulation {
         let (scene, goes_on) = match (wish, self.story) {
             (Move::To(step), _) => (SCENES.iter().position(|scene| scene.step == step).unwrap_or(0), false),
             (Move::Next, Some(Story { scene, phase: Phase::Over, .. })) if scene + 1 < SCENES.len() => {
-                (scene + 1, SCENES[scene].strategy == SCENES[scene + 1].strategy)
+                (scene + 1, SCENES[scene].cluster == SCENES[scene + 1].cluster)
             }
             (Move::Next, _) => return Vec::new(),
             (Move::Close, story) => {
                 self.story = None;
-                if story
-                    .is_some_and(|it| it.phase != Phase::Left && SCENES[it.scene].strategy != FIRST.strategy)
-                {
+                if story.is_some_and(|story| {
+                    story.phase != Phase::Left && SCENES[story.scene].cluster != DEFAULT_CLUSTER
+                }) {
                     return self.dispatch(Action::Preset(presets::all()[0].name.into()));
                 }
                 return Vec::new();
@@ -316,14 +92,15 @@ impl Simulation {
     /// Starts a new simulation that replays the operations of the tutorial scenes before `scene`, so that the
     /// user can jump to that scene.
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
-        let Scene { strategy, at_ms, .. } = SCENES[scene];
-        let before = SCENES[..scene].iter().filter(|before| before.strategy == strategy);
+        let Scene { cluster, at_ms, .. } = SCENES[scene];
+        let before = SCENES[..scene].iter().filter(|before| before.cluster == cluster);
         let script =
             before.clone().flat_map(|it| (it.operations)().into_iter().map(|what| (it.at_ms * 1_000, what)));
         self.load(&presets::all()[0]);
         (self.settings.setup.strategy, self.origin.script, self.origin.script_is_exact) =
-            (strategy, script.collect(), true);
-        (self.settings.changed, self.viewer.playback.slow_motion) = (strategy != FIRST.strategy, false);
+            (cluster.strategy, script.collect(), true);
+        self.settings.setup = self.settings.setup.clone().with(Field::Nodes, cluster.nodes.to_string());
+        (self.settings.changed, self.viewer.playback.slow_motion) = (cluster != DEFAULT_CLUSTER, false);
         let commands = self.start();
         let later = before.map(|before| before.at_ms).find(|before_ms| *before_ms > at_ms);
         self.viewer.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
@@ -379,28 +156,6 @@ impl Simulation {
             _ => story.phase = Phase::Left,
         }
     }
-}
-
-fn has_spread(sim: &Simulation) -> bool {
-    sim.viewer.latest.spread.complete_us.is_some()
-}
-
-/// Returns how long the latest write took to reach all nodes.
-fn took_us(sim: &Simulation) -> u64 {
-    sim.viewer
-        .latest
-        .spread
-        .complete_us
-        .zip(sim.viewer.latest.spread.since_us)
-        .map_or(0, |(end_us, since_us)| end_us - since_us)
-}
-
-fn write(node: u32, drink: &str) -> Operation {
-    Operation::Write { node, key: "drink".into(), value: drink.into() }
-}
-
-fn visit(node: u32) -> Operation {
-    Operation::Increment { node, key: "visits".into(), by: 1 }
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! The user's position in the story, which is the Lab's step-by-step tutorial. The scenes are defined in
-//! `story`.
+//! `scenes`.
 
 /// The user's progress in the tutorial.
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +31,7 @@ pub enum Move {
     /// Goes to a step, numbered from 1.
     To(u8),
     Next,
-    /// Closes the tutorial. Its simulation stays open, unless it uses the random gossip strategy, which the
-    /// last step shows only for comparison.
+    /// Closes the tutorial. Its simulation stays open, unless the scene's cluster differs from the
+    /// default preset's.
     Close,
 }

@@ -1,7 +1,10 @@
 use super::*;
+use crate::format::span;
 use crate::lab::model::action::QuickAction;
+use crate::lab::model::scenes::STEPS;
 use crate::lab::model::state::tests::Pair;
 use crate::viewer::model::view_query::ViewQuery;
+use rumormill_core::Strategy;
 
 /// Navigates the tutorial as `wish` requests, plays the scene to its end and returns the caption.
 fn go(pair: &mut Pair, wish: Move) -> String {
@@ -39,6 +42,11 @@ fn captions_match_simulated_run() {
     let pair = &mut Pair::new();
     go(pair, Move::To(1));
     assert_eq!(pair.sim.viewer.latest.spread.informed, 1);
+    assert_eq!(pair.sim.viewer.nodes(), 5);
+    assert_eq!(pair.sim.viewer.display_name(0), "n0");
+    assert!(go(pair, Move::Next).contains("directly to the other four nodes, which took 100 ms"));
+    assert_eq!(pair.sim.viewer.latest.spread.informed, 5);
+    assert_eq!(pair.sim.viewer.latest.spread.hops, 1);
     assert!(go(pair, Move::Next).contains("All 50 have it after 2 hops and 200 ms"));
     go(pair, Move::Next);
     assert_eq!(
@@ -109,10 +117,12 @@ fn changing_run_leaves_story_and_allows_return() {
 }
 
 #[test]
-fn leaving_last_step_by_url_starts_a_run() {
-    let pair = &mut Pair::new();
-    go(pair, Move::To(STEPS));
-    pair.dispatch(ViewAction::ViewQuery(ViewQuery::default()));
-    assert_eq!(pair.sim.viewer.latest.run, pair.sim.viewer.run);
-    assert_eq!(pair.sim.viewer.latest.spread.since_us, None);
+fn leaving_any_step_by_url_gives_a_running_default_cluster() {
+    for step in 1..=STEPS {
+        let pair = &mut Pair::new();
+        go(pair, Move::To(step));
+        pair.dispatch(ViewAction::ViewQuery(ViewQuery::default()));
+        assert_eq!(pair.sim.viewer.latest.run, pair.sim.viewer.run, "step {step}");
+        assert_eq!(pair.sim.settings.setup, presets::all()[0].setup, "step {step}");
+    }
 }

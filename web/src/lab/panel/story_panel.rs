@@ -2,7 +2,8 @@
 
 use crate::compare::Curves;
 use crate::lab::model::action::Action;
-use crate::lab::model::story::{Caption, Move, STEPS};
+use crate::lab::model::scenes::STEPS;
+use crate::lab::model::story::{Caption, Move};
 use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
@@ -11,7 +12,7 @@ pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<
     let Caption { step, title, text, button, is_playing } = caption;
     let go = |wish| on.reform(move |()| Action::Story(wish));
     html! {
-        <section class="panel story" aria-label="Story" data-testid="story">
+        <section class="panel story" aria-label="Story" data-testid="story" data-step={step.to_string()}>
             <h2 class="story-title"><span class="muted num">{ format!("{step} of {STEPS}") }</span>{ " " }{ title }</h2>
             <p class="story-text" aria-live="polite" data-testid="story-text">{ text }</p>
             if button.is_none() && !is_playing {
