@@ -91,8 +91,10 @@ pub(crate) enum Group {
     System,
     /// Tests of the Consul-compatible API with client libraries from PyPI and npm
     Clients,
-    /// The tests of `core` and the simulator's determinism tests, compiled to WebAssembly
+    /// The comparison of the simulator's traces on WebAssembly with the native ones
     Wasm,
+    /// All tests of `core` and the simulator's unit tests, compiled to WebAssembly
+    WasmCore,
     /// Tests of the dashboard in a browser, against the node binary
     Browser,
     /// The large-cluster tests with 100 nodes, in a release build

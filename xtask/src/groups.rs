@@ -28,6 +28,13 @@ const NATIVE_THREADS: &str = "8";
 /// time out.
 const BROWSER_THREADS: &str = "2";
 
+/// The arguments that select the tests of [`Group::Wasm`].
+const WASM_TRACES: [&str; 3] = ["--test", "sim", "determinism"];
+
+/// The arguments that select the tests of [`Group::WasmCore`]. They can fail on wasm32 alone, which has a 32-bit
+/// `usize` and less memory.
+const WASM_CORE: [&str; 3] = ["--lib", "--test", "core"];
+
 /// Runs the groups and prints the totals last. Fails if a test failed or a group could not run.
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
     let checks = Checks::default();
@@ -47,6 +54,7 @@ pub(crate) fn run_with(
         (Group::System, Need::System),
         (Group::Clients, Need::Clients),
         (Group::Wasm, Need::WasmTests),
+        (Group::WasmCore, Need::WasmTests),
         (Group::Browser, Need::Bundle),
         (Group::Browser, Need::Browser),
     ];
@@ -69,12 +77,12 @@ pub(crate) fn run_with(
             let _ = released.recv();
             process::lower_priority(19);
             background();
-            if has(Group::Wasm)
-                && let Some(tools) = tools.wait()
-            {
-                checks.run("wasm tests", || {
-                    wasm(project, tools).into_iter().try_for_each(|command| run_tests(checks, command, || ()))
-                });
+            let Some(tools) = tools.wait() else { return };
+            if has(Group::Wasm) {
+                checks.run("wasm traces", || run_tests(checks, wasm(project, tools, &WASM_TRACES), || ()));
+            }
+            if has(Group::WasmCore) {
+                checks.run("wasm core tests", || run_tests(checks, wasm(project, tools, &WASM_CORE), || ()));
             }
         });
 
@@ -187,22 +195,18 @@ fn hundred(project: &Project) -> Command {
     command
 }
 
-/// Returns the commands for the WebAssembly tests. All tests of the engine run, because wasm32 has a 32-bit
-/// `usize` and less memory. Of the simulator's integration tests, only those that compare its traces with the
-/// native ones run.
-fn wasm(project: &Project, tools: &Tools) -> [Command; 2] {
+/// Returns the command that runs the selected `tests` under WASI.
+fn wasm(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     let script = project.root().join("xtask").join("wasi.py");
-    [&["--lib", "--test", "core"][..], &["--test", "sim", "determinism"][..]].map(|tests| {
-        let mut command = project.cargo();
-        command.args(["test", "--quiet", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
-        command.args(["--package", "rumormill-core", "--package", "rumormill-sim"]).args(tests);
-        command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
-        if let Some(wasmtime) = &tools.wasmtime {
-            command.env("PYTHONPATH", wasmtime);
-        }
-        tools.offer(&mut command);
-        command
-    })
+    let mut command = project.cargo();
+    command.args(["test", "--quiet", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
+    command.args(["--package", "rumormill-core", "--package", "rumormill-sim"]).args(tests);
+    command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
+    if let Some(wasmtime) = &tools.wasmtime {
+        command.env("PYTHONPATH", wasmtime);
+    }
+    tools.offer(&mut command);
+    command
 }
 
 /// Passes the locations of the binary, the bundle and the tools to the end-to-end tests.

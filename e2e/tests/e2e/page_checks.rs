@@ -94,16 +94,21 @@ pub(crate) async fn with_axe(browser: &Browser) {
 pub(crate) async fn check(browser: &Browser, name: &str) {
     for (viewport, place) in VIEWPORTS {
         let name = format!("{name}-{place}");
-        browser.viewport(viewport).await;
-        until("animations to finish", LIMIT, async || {
-            let running = "return document.getAnimations().filter(a => a.playState === 'running').length";
-            (browser.script(running, vec![]).await == json!(0)).then_some(())
-        })
-        .await;
+        set_viewport(browser, viewport).await;
         let found = browser.client().execute_async(CHECK, vec![]).await.expect("failed to run axe-core");
         assert_eq!(found, Value::Array(Vec::new()), "{name}");
         check_size(browser, viewport, &name).await;
         browser.screenshot(&name).await;
+    }
+    browser.viewport(Viewport::DESKTOP).await;
+}
+
+/// Checks only the layout in each configuration, for a page whose elements [`check`] covers elsewhere. Leaves
+/// the browser in the desktop configuration.
+pub(crate) async fn check_layout(browser: &Browser, name: &str) {
+    for (viewport, place) in VIEWPORTS {
+        set_viewport(browser, viewport).await;
+        check_size(browser, viewport, &format!("{name}-{place}")).await;
     }
     browser.viewport(Viewport::DESKTOP).await;
 }
@@ -121,4 +126,14 @@ pub(crate) async fn check_size(browser: &Browser, viewport: Viewport, what: &str
         }
     }
     browser.script("document.adoptedStyleSheets = []", vec![]).await;
+}
+
+/// Changes the configuration, and waits for the resulting transitions.
+async fn set_viewport(browser: &Browser, viewport: Viewport) {
+    browser.viewport(viewport).await;
+    until("animations to finish", LIMIT, async || {
+        let running = "return document.getAnimations().filter(a => a.playState === 'running').length";
+        (browser.script(running, vec![]).await == json!(0)).then_some(())
+    })
+    .await;
 }

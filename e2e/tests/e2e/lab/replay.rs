@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, number, press, ring, set, step, text,
     until_clock, view,
 };
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_layout, check_wording, with_axe};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
@@ -115,7 +115,11 @@ async fn simulator_trace_plays_in_every_view() {
     click(&browser, "refused-close").await;
     for name in ["ring", "way", "grid", "matrix", "space-time", "table"] {
         view(&browser, name).await;
-        check(&browser, &format!("replay-{name}")).await;
+        match name {
+            "ring" | "table" => check(&browser, &format!("replay-{name}")).await,
+            // The other views add only elements that the Lab's test covers.
+            _ => check_layout(&browser, &format!("replay-{name}")).await,
+        }
         check_wording(&browser).await;
     }
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;

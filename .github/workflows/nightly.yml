@@ -1,0 +1,30 @@
+# Runs the tests that take too long for every push: 100 nodes in a release build, and the engine's tests under WASI.
+name: Nightly
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [hundred, wasm-core]
+    steps:
+      - uses: actions/checkout@v7
+      - name: Rust
+        run: |
+          rustup toolchain install stable --profile minimal
+          rustup default stable
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.group }}
+      # rust-cache keeps empty directories here, which would pass for installed tools.
+      - run: rm -rf target/tools
+      - run: cargo xtask test ${{ matrix.group }}
