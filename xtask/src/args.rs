@@ -63,6 +63,11 @@ pub(crate) enum Command {
     /// Programs that are not on PATH are installed from conda-forge, which needs micromamba. VictoriaMetrics is
     /// included if it is on PATH. The last tests measure time, so keep the machine idle.
     Interop,
+    /// Test the story, sign-in and the editor in Firefox ESR
+    ///
+    /// Unless they are on PATH, firefox-esr is installed with apt, which needs root on Debian, and geckodriver
+    /// from conda-forge, which needs micromamba.
+    Firefox,
     /// Build the dashboard into dist/
     Bundle,
     /// Rebuild the prebuilt dashboard in page/, which is embedded in the binary

@@ -20,6 +20,9 @@ use std::{
     thread,
 };
 
+/// The arguments that select the test programs of `e2e`.
+pub(crate) const E2E_TARGETS: [&str; 4] = ["--test=e2e", "--test=system", "--test=consul", "--test=firefox"];
+
 /// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
 /// for timers.
 const NATIVE_THREADS: &str = "8";
@@ -144,6 +147,7 @@ pub(crate) fn run_tests(checks: &Checks, mut command: Command, mut on_output: im
 /// lock.
 pub(crate) struct Programs {
     pub(crate) consul: PathBuf,
+    pub(crate) firefox: PathBuf,
     system: PathBuf,
     browser: PathBuf,
 }
@@ -155,17 +159,7 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     }
     let mut command = test(project);
     // Selecting an integration test of the node makes cargo build the `rumormill` binary.
-    command.args([
-        "--no-run",
-        "--test",
-        "reference",
-        "--test",
-        "system",
-        "--test",
-        "e2e",
-        "--test",
-        "consul",
-    ]);
+    command.args(["--no-run", "--test", "reference"]).args(E2E_TARGETS);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     let messages = messages.collect::<Result<Vec<_>, _>>()?;
@@ -175,7 +169,12 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
             built.find_map(|message| message["executable"].as_str()).filter(|_| output.status.success());
         path.map(PathBuf::from).context("failed to build the end-to-end tests")
     };
-    Ok(Programs { consul: program("consul")?, system: program("system")?, browser: program("e2e")? })
+    Ok(Programs {
+        consul: program("consul")?,
+        firefox: program("firefox")?,
+        system: program("system")?,
+        browser: program("e2e")?,
+    })
 }
 
 /// Returns the command that runs the tests of all packages, except the integration tests of `e2e`.

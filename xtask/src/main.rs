@@ -13,8 +13,10 @@ mod demo;
 mod dist;
 mod embedded;
 mod finish;
+mod firefox;
 mod imports;
 mod interop;
+mod isolation;
 mod groups;
 mod page;
 mod process;
@@ -60,6 +62,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Bench { sections, quick } => bench::run(&project()?, &sections, quick),
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
         Command::Interop => interop::run(&project()?),
+        Command::Firefox => firefox::run(&project()?),
         Command::Released => released::run(&project()?),
         Command::Tables { names } => tables::run(&project()?, &names),
     }

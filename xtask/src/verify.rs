@@ -68,7 +68,7 @@ fn lints(project: &Project) -> Result<()> {
 /// Runs Clippy on all code. That includes the dashboard, whose tests are compiled for the host.
 fn clippy(project: &Project, options: &[&str], lints: &[&str]) -> Result<()> {
     // `--all-targets` omits the tests of `e2e`, because their manifest sets `test = false`.
-    for targets in [&["--all-targets"][..], &["--test", "e2e", "--test", "system", "--test", "consul"][..]] {
+    for targets in [&["--all-targets"][..], &groups::E2E_TARGETS[..]] {
         let mut command = project.cargo();
         command.args(["clippy", "--workspace"]).args(options).args(targets).arg("--").args(lints);
         process::open(&mut command)?;

@@ -21,6 +21,9 @@ pub(crate) struct Browser {
 /// driver.
 const PROGRAMS: [&str; 4] = ["chromium", "google-chrome", "google-chrome-stable", "chromium-browser"];
 
+/// The name of Firefox ESR's program and of its Debian package.
+pub(super) const FIREFOX: &str = "firefox-esr";
+
 /// Returns the Debian packages that provide the missing programs.
 pub(super) fn missing(path: &OsStr) -> Vec<&'static str> {
     let mut packages = Vec::new();
@@ -40,6 +43,12 @@ pub(super) fn find(path: &OsStr) -> Result<Browser> {
          (Debian: `apt install chromium chromium-driver`)",
     )?;
     Ok(Browser { driver, program: program(path) })
+}
+
+/// Locates Firefox ESR. The error says what to install.
+pub(super) fn firefox(path: &OsStr) -> Result<PathBuf> {
+    process::find(FIREFOX, Some(path))
+        .context("this test needs `firefox-esr` on PATH (Debian: `apt install firefox-esr`)")
 }
 
 fn driver(path: &OsStr) -> Option<PathBuf> {

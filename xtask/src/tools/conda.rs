@@ -1,11 +1,15 @@
-//! Installs Consul, Traefik and Prometheus from conda-forge, unless they are on `PATH`.
+//! Installs programs from conda-forge, unless they are on `PATH`.
 
 use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result, ensure};
 use std::{ffi::OsStr, path::PathBuf, process::Command};
 
 /// Each program, whose package has the same name, and the version that the tests were written for.
-const PROGRAMS: [(&str, &str); 3] = [("consul", "1.7.3"), ("traefik", "3.7.1"), ("prometheus", "2.34.0")];
+pub(super) const INTEROP: [(&str, &str); 3] =
+    [("consul", "1.7.3"), ("traefik", "3.7.1"), ("prometheus", "2.34.0")];
+
+/// The WebDriver server for Firefox, which Debian does not package.
+pub(super) const GECKODRIVER: (&str, &str) = ("geckodriver", "0.37.1");
 
 fn prefix(project: &Project, program: &str) -> PathBuf {
     project.tools().join("conda").join(program)
@@ -13,18 +17,24 @@ fn prefix(project: &Project, program: &str) -> PathBuf {
 
 /// Returns the directories that contain the programs once they are installed.
 pub(super) fn directories(project: &Project) -> impl Iterator<Item = PathBuf> {
-    PROGRAMS.into_iter().map(|(program, _)| prefix(project, program).join("bin"))
+    INTEROP.into_iter().chain([GECKODRIVER]).map(|(program, _)| prefix(project, program).join("bin"))
 }
 
 /// Installs the programs that are not on `path`, which must include [`directories`].
-pub(super) fn ensure(project: &Project, progress: &Progress, path: &OsStr) -> Result<()> {
+pub(super) fn ensure(
+    project: &Project,
+    progress: &Progress,
+    path: &OsStr,
+    programs: &[(&str, &str)],
+) -> Result<()> {
     let is_missing = |program: &str| process::find(program, Some(path)).is_none();
-    let missing: Vec<_> = PROGRAMS.into_iter().filter(|(program, _)| is_missing(program)).collect();
+    let missing: Vec<_> = programs.iter().filter(|(program, _)| is_missing(program)).collect();
     for (program, version) in &missing {
         let micromamba = process::find("micromamba", Some(path)).with_context(|| {
-            let names: Vec<String> = missing.iter().map(|(name, version)| format!("{name} {version}")).collect();
+            let names: Vec<String> =
+                missing.iter().map(|(name, version)| format!("{name} {version}")).collect();
             format!(
-                "cannot run the interoperability tests without {}; put them on PATH, or install micromamba so that \
+                "cannot run these tests without {}; put them on PATH, or install micromamba so that \
                  this command can fetch them from conda-forge",
                 names.join(", ")
             )

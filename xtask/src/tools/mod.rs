@@ -45,6 +45,8 @@ pub(crate) enum Need {
     Clients,
     /// Running the tests with Consul, Traefik and Prometheus.
     Interop,
+    /// Running the smoke test in Firefox ESR.
+    Firefox,
 }
 
 impl Need {
@@ -61,6 +63,8 @@ pub(crate) struct Tools {
     pub(crate) wasm_opt: Option<String>,
     /// The browser and its WebDriver server. Set only for [`Need::Browser`].
     pub(crate) browser: Option<Browser>,
+    /// The path of Firefox ESR. Set only for [`Need::Firefox`].
+    pub(crate) firefox: Option<PathBuf>,
     /// The path of the axe-core script. Set only for [`Need::Browser`].
     pub(crate) axe: Option<PathBuf>,
     /// The directory of Wasmtime's Python package. Set only for [`Need::WasmTests`].
@@ -129,8 +133,15 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
         wanted.extend((!has("node")).then_some("nodejs"));
     }
     if needs.contains(&Need::Interop) {
-        conda::ensure(project, progress, path)?;
+        conda::ensure(project, progress, path, &conda::INTEROP)?;
         wanted.extend((!has("curl")).then_some("curl"));
+    }
+    let needs_firefox = needs.contains(&Need::Firefox);
+    if needs_firefox {
+        conda::ensure(project, progress, path, &[conda::GECKODRIVER])?;
+        if !has(browser::FIREFOX) {
+            wanted.push(browser::FIREFOX);
+        }
     }
     if browser {
         wanted.extend(browser::missing(path));
@@ -156,7 +167,8 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
     let clients = if has_clients { clients(project, progress, path)? } else { Vec::new() };
-    Ok(Tools { path: path.to_owned(), wasm_opt, browser, axe, wasmtime, clients })
+    let firefox = if needs_firefox { Some(browser::firefox(path)?) } else { None };
+    Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })
 }
 
 /// Installs Consul's client libraries, and returns the value of [`Tools::clients`].

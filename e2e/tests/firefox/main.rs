@@ -1,0 +1,101 @@
+//! A smoke test of the dashboard in Firefox ESR, served by a static host. Run it with `cargo xtask firefox`.
+
+mod page;
+
+use page::{LIMIT, Page};
+use reqwest::Method;
+use rumormill_e2e::{Cluster, FileServer, settings, shell, until};
+use serde_json::json;
+use tokio::task::LocalSet;
+
+/// A part of the final caption of each scene of the story.
+const CAPTIONS: [&str; 12] = [
+    "Five computers",
+    "directly to the other four nodes",
+    "All 50 have it after 2 hops",
+    "n20 has crashed",
+    "9 nodes are still waiting",
+    "fault tolerance",
+    "SWIM",
+    "The other half receives nothing",
+    "diverged",
+    "all 49 nodes agree",
+    "With the earlier heal",
+    "eventual consistency",
+];
+
+const EDITOR: &str = "[data-testid=live-content]";
+
+#[tokio::test]
+async fn story_sign_in_and_editor_work() {
+    let (_driver, page) = Page::start().await;
+    // The steps run as a task, so that Firefox is closed even if they panic.
+    let tasks = LocalSet::new();
+    let result = tasks.run_until(tasks.spawn_local(steps(page.clone()))).await;
+    page.close().await;
+    result.expect("a step failed");
+}
+
+async fn steps(page: Page) {
+    let server = FileServer::start(&settings::dist(), "/");
+    page.open(&server.url()).await;
+    play_story(&page).await;
+    let cluster = Cluster::with_key(2, &[]).await;
+    sign_in(&page, &cluster).await;
+    edit(&page, &cluster).await;
+    page.assert_no_errors().await;
+}
+
+async fn play_story(page: &Page) {
+    for (index, caption) in CAPTIONS.into_iter().enumerate() {
+        if index > 0 {
+            page.click("[data-testid=story-next]").await;
+        }
+        page.wait_for_text("[data-testid=story-text]", caption).await;
+    }
+    page.wait_for_text("[data-testid=story-curves][data-done=true]", "worst").await;
+}
+
+async fn sign_in(page: &Page, cluster: &Cluster) {
+    page.click("[data-testid=place-live]").await;
+    page.fill("[data-testid=live-address]", &cluster.url(0)).await;
+    page.click("[data-testid=live-connect]").await;
+    page.fill("[data-testid=live-credential]", &shell("rumormill token --role admin")).await;
+    page.click("[data-testid=live-sign-in-submit]").await;
+    page.wait_for_text("[data-testid=live-role]", "admin").await;
+}
+
+async fn edit(page: &Page, cluster: &Cluster) {
+    let (status, body) = cluster.send(0, Method::PUT, "keys/app.yaml", &json!({ "value": yaml(10) })).await;
+    assert_eq!(status, 200, "{body}");
+    page.click("[data-testid=live-tab-keys]").await;
+    page.click("[data-testid=live-entry][data-key='app.yaml'] a").await;
+    page.wait_for_text("[data-testid=live-key-title]", "app.yaml").await;
+    let height = fitted_height(page, &yaml(10)).await;
+
+    page.fill(EDITOR, &yaml(14)).await;
+    assert!(fitted_height(page, &yaml(14)).await > height, "the editor did not grow");
+    page.click("[data-testid=live-write-send]").await;
+    until("the other node to have the edit", LIMIT, async || {
+        let entry = cluster.get(1, "keys/app.yaml").await?;
+        (entry["value"] == yaml(14)).then_some(())
+    })
+    .await;
+}
+
+/// Waits until the editor shows all of `text` without scrolling, and returns its height in pixels.
+async fn fitted_height(page: &Page, text: &str) -> u64 {
+    // Firefox ESR 140 lacks `field-sizing`, so the editor must not depend on it in later versions either.
+    let script = format!(
+        "const field = document.querySelector('{EDITOR}');
+        field.style.fieldSizing = 'fixed';
+        const fits = field.value === {} && field.scrollHeight <= field.clientHeight + 1;
+        return fits ? field.clientHeight : null",
+        json!(text)
+    );
+    until("the editor to fit its text", LIMIT, async || page.script(&script).await.as_u64()).await
+}
+
+fn yaml(lines: u32) -> String {
+    (1..=lines).map(|line| format!("pool{line}: {line}\n")).collect()
+}

@@ -1,0 +1,23 @@
+//! `cargo xtask firefox`, which runs the smoke test in `e2e/tests/firefox`.
+
+use crate::{
+    checks::Checks,
+    demo, groups,
+    isolation::{self, isolated},
+    project::Project,
+    tools::Need,
+};
+use anyhow::Result;
+
+pub(crate) fn run(project: &Project) -> Result<()> {
+    isolation::check()?;
+    let tools = demo::build_page(project, &[Need::Bundle, Need::Firefox])?;
+    let programs = groups::build(project, &[])?;
+    let mut command = groups::e2e_command(project, &tools, &programs.firefox, "1");
+    if let Some(firefox) = &tools.firefox {
+        command.env("E2E_FIREFOX", firefox);
+    }
+    let checks = Checks::default();
+    checks.run("firefox", || groups::run_tests(&checks, isolated(&command), || ()));
+    checks.close()
+}
