@@ -139,7 +139,7 @@ impl Component for App {
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
-                        { for Section::ALL.into_iter().filter(|it| it.is_main() || self.is_visible(*it)).map(|it| self.tab(it)) }
+                        { for Section::ALL.into_iter().filter(|section| section.is_main() || self.is_visible(*section)).map(|section| self.tab(section)) }
                     </nav>
                     // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">

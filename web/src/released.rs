@@ -17,7 +17,7 @@ const RECORDING: &[u8] = include_bytes!("../../released/0.1.0/recording.jsonl.gz
 /// Asserts that the JSON form of `now` contains every field and value in `before`. `now` may have additional
 /// fields.
 #[track_caller]
-fn holds(now: impl Serialize, before: &Value) {
+fn assert_contains(now: impl Serialize, before: &Value) {
     let now = serde_json::to_value(now).expect("failed to serialise");
     assert!(has_all(&now, before), "expected {now} to contain {before}");
 }
@@ -47,7 +47,10 @@ fn released_link_restores_setup_actions_and_time() {
         "strategy": "hybrid", "mode": "push-pull", "limiter": "Bucket", "variation": "Even", "typed": typed,
         "names": ["ash", "birch", "cedar", "elm", "oak"],
     });
-    holds(&shared.recipe, &json!({ "setup": setup, "preset": "", "model_of": "http://127.0.0.1:7700" }));
+    assert_contains(
+        &shared.recipe,
+        &json!({ "setup": setup, "preset": "", "model_of": "http://127.0.0.1:7700" }),
+    );
     let tuning = json!({
         "strategy": "hybrid", "mode": "push-pull", "fanout": 2, "interval_us": 500_000, "jitter_percent": 10, "arity": 2,
         "cycles": true, "limiter": { "bucket": { "capacity": 256, "refill_per_s": 128, "reserve": 32 } },
@@ -79,7 +82,7 @@ fn released_link_restores_setup_actions_and_time() {
         [2_400_000, { "Tune": tuning }],
         [2_400_000, { "Network": network }],
     ]);
-    holds(&shared.acts, &acts);
+    assert_contains(&shared.acts, &acts);
 }
 
 #[test]
@@ -87,12 +90,17 @@ fn released_recording_keeps_every_event() {
     let mut text = String::new();
     GzDecoder::new(RECORDING).read_to_string(&mut text).expect("failed to decompress the recording");
     let read = file::read(text.as_bytes()).expect("failed to parse the recording");
-    assert_eq!((read.damaged, read.beyond, read.breaks_off), (0, 0, false), "{:?}", read.named);
+    assert_eq!(
+        (read.damaged, read.skipped_records, read.is_truncated),
+        (0, 0, false),
+        "{:?}",
+        read.line_errors
+    );
     let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("invalid JSON line"));
-    holds(&read.header, &lines.next().expect("missing header"));
+    assert_contains(&read.header, &lines.next().expect("missing header"));
     let lines: Vec<Value> = lines.collect();
     assert!(lines.len() > 500 && read.records.len() == lines.len());
-    read.records.iter().zip(&lines).for_each(|(record, line)| holds(record, line));
+    read.records.iter().zip(&lines).for_each(|(record, line)| assert_contains(record, line));
 
     let recording =
         Recording::open(1, "recording.jsonl".into(), text.as_bytes()).expect("failed to open the recording");

@@ -198,7 +198,7 @@ impl Setup {
 
     /// Returns a copy of these form values with the given gossip and network settings, or `None` if the form
     /// cannot represent those settings.
-    pub(crate) fn tuned(&self, tuning: Tuning, network: Network) -> Option<Self> {
+    pub(crate) fn with_settings(&self, tuning: Tuning, network: Network) -> Option<Self> {
         let (variation, median_us) = match network.latency {
             Latency::Fixed(us) => (Variation::Fixed, us.as_micros()),
             Latency::Uniform { min_us, max_us } => {
@@ -465,11 +465,11 @@ mod tests {
             Setup { variation: Variation::Fixed, mode: Mode::Push, ..start.clone() },
         ] {
             let scenario = setup.scenario().expect("a valid setup");
-            assert_eq!(start.tuned(scenario.tuning, scenario.network), Some(setup));
+            assert_eq!(start.with_settings(scenario.tuning, scenario.network), Some(setup));
         }
         let scenario = start.scenario().expect("a valid setup");
         let odd = Tuning { suspicion_mult: 9, ..scenario.tuning };
-        assert_eq!(start.tuned(odd, scenario.network), None);
+        assert_eq!(start.with_settings(odd, scenario.network), None);
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub fn save(name: &str, kind: &str, text: &str) -> bool {
     options.set_type(kind);
     let Ok(blob) = Blob::new_with_u8_array_sequence_and_options(&parts, &options) else { return false };
     let Ok(url) = Url::create_object_url_with_blob(&blob) else { return false };
-    let saved = follow(name, &url);
+    let saved = download(name, &url);
     // Keep the object URL valid for a while. Some browsers first prompt for a download location, and read the
     // data only afterwards.
     time::later(KEPT_MS, move || drop(Url::revoke_object_url(&url)));
@@ -43,7 +43,7 @@ pub fn made(name: &str, text: &str) -> Option<File> {
 /// Downloads the canvases as one PNG image. They are drawn over each other in the given order, on the
 /// background colour `ground`.
 pub fn save_picture(name: &str, canvases: &[&NodeRef], ground: &str) -> bool {
-    picture(canvases, ground).is_some_and(|url| follow(name, &url))
+    picture(canvases, ground).is_some_and(|url| download(name, &url))
 }
 
 fn picture(canvases: &[&NodeRef], ground: &str) -> Option<String> {
@@ -61,7 +61,7 @@ fn picture(canvases: &[&NodeRef], ground: &str) -> Option<String> {
 }
 
 /// Downloads `url` as a file called `name`, by clicking a temporary `<a>` element.
-fn follow(name: &str, url: &str) -> bool {
+fn download(name: &str, url: &str) -> bool {
     let anchor = window().document().and_then(|document| document.create_element("a").ok());
     let Some(anchor) = anchor.and_then(|anchor| anchor.dyn_into::<HtmlAnchorElement>().ok()) else {
         return false;
@@ -78,7 +78,8 @@ pub fn copy(text: &str, done: impl FnOnce(bool) + 'static) {
     let navigator = window().navigator();
     // On insecure origins `navigator.clipboard` is undefined, although the Rust binding does not return an
     // `Option`.
-    let is_there = js_sys::Reflect::get(&navigator, &"clipboard".into()).is_ok_and(|it| !it.is_undefined());
+    let is_there = js_sys::Reflect::get(&navigator, &"clipboard".into())
+        .is_ok_and(|clipboard| !clipboard.is_undefined());
     if !is_there {
         return done(false);
     }

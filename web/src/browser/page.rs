@@ -281,7 +281,7 @@ pub fn to_top() {
 
 /// Scrolls the page so that the top of the element matching the selector `css` is in the upper half of the
 /// viewport. Does nothing if the element is hidden.
-pub fn lift(css: &str) {
+pub fn scroll_into_view(css: &str) {
     let element = select(css);
     let (Some(element), Some(height)) = (element, window().inner_height().ok().and_then(|h| h.as_f64()))
     else {

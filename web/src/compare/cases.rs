@@ -187,7 +187,7 @@ mod tests {
         assert_eq!([1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes).len()), [4, 5, 5, 14]);
         let lossy = Setup::default().with(Field::Loss, "20");
         assert_eq!(
-            [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),
+            [Setup::default(), lossy.clone()].map(|setup| Case::Loss.title(&setup)),
             ["10% loss", "20% loss"]
         );
         assert_eq!(Case::Baseline.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn parameters_show_that_trees_differ_in_width() {
         let [hybrid, tree, random, _] =
-            STRATEGIES.map(|it| parameters(&Setup::default(), it).unwrap_or_default());
+            STRATEGIES.map(|strategy| parameters(&Setup::default(), strategy).unwrap_or_default());
         assert_eq!(
             [hybrid, tree, random],
             ["The writer sends to 13 peers.", "2 children per node.", "1 peer every 1.0 s."]

@@ -8,7 +8,7 @@ use crate::browser::page;
 use crate::format::bytes;
 use crate::handoff::Handoff;
 use crate::setup::{Errors, Field, Setup, Variation};
-use crate::ui::settings::{explained, number, title};
+use crate::ui::settings::{explanation, number, title};
 use crate::ui::{Announcer, Button, Notice, Tone};
 use crate::worker::batch::{WorkerEvent, Workers};
 use rumormill_core::Strategy;
@@ -202,12 +202,12 @@ impl Compare {
                 <tr key={strategy.as_str()}>
                     <th scope="row">
                         { title(strategy.as_str()) }
-                        <p class="field-hint">{ explained(strategy) }{ " " }<b>{ parameters(&self.setup, strategy) }</b></p>
+                        <p class="field-hint">{ explanation(strategy) }{ " " }<b>{ parameters(&self.setup, strategy) }</b></p>
                     </th>
                     { for cells.iter().zip(Case::ALL).enumerate().map(|(column, (cell, case))| html! {
                         <td key={case.as_str()} data-title={case.title(&self.setup)}>
                             if let Some(cell) = cell {
-                                { shown(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
+                                { result_cell(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
                             }
                         </td>
                     }) }
@@ -237,7 +237,7 @@ impl Compare {
 }
 
 /// Renders a cell of the result table. Clicking it plays the cell's median simulation run in the Lab.
-fn shown(
+fn result_cell(
     cell: &Cell,
     end_us: Option<u64>,
     of: (Strategy, Case),

@@ -258,7 +258,7 @@ impl Lab {
             _ => {}
         }
         // A shared simulation stays in the URL until another one starts.
-        let is_linked = self.sim.linked == Some(self.sim.viewer.run);
+        let is_linked = self.sim.linked_run == Some(self.sim.viewer.run);
         let base = if is_linked { self.url.query.to_string() } else { link::without(&self.url.query) };
         let view_query = ViewQuery { story: self.sim.story_step(), ..self.sim.viewer.view_query() };
         self.url.write(&view_query, &base, &ctx.props().on_query);
@@ -291,7 +291,7 @@ impl Lab {
     /// Predicts the propagation of the latest write, from the settings that were in effect at its time.
     fn predict(&self) -> Option<TheoryLine> {
         let latest = &self.sim.viewer.latest;
-        let (tuning, network) = self.sim.set_at(latest.spread.since_us.unwrap_or(latest.now_us))?;
+        let (tuning, network) = self.sim.settings_at(latest.spread.since_us.unwrap_or(latest.now_us))?;
         theory_line::line(latest.spread.up, &tuning, &network, latest.spread.has_cuts())
     }
 

@@ -129,10 +129,10 @@ pub fn read(query: &str) -> Option<Result<Opened, String>> {
              use the dashboard that created the link. The current run is unchanged."
         )));
     }
-    Some(opened(run, value("acts"), value("t")))
+    Some(decode(run, value("acts"), value("t")))
 }
 
-fn opened(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, String> {
+fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, String> {
     let recipe: Recipe = unpack(run, RECIPE_BYTES_MAX).ok_or(
         "The link's setup is corrupt or truncated. Check that you copied the whole link. The current \
          run is unchanged.",
@@ -293,10 +293,9 @@ mod tests {
         // Each of these actions, which partitions 500 of 1,000 nodes from the rest, takes about 900 bytes.
         let cuts = |count| vec![(9_500_000, Operation::Cut((500..1_000).collect())); count];
         most.acts = cuts(900);
-        assert!(
-            write(&most)
-                .is_ok_and(|query| read(&query).is_some_and(|read| read.is_ok_and(|it| it.lost.is_empty())))
-        );
+        assert!(write(&most).is_ok_and(|query| {
+            read(&query).is_some_and(|read| read.is_ok_and(|opened| opened.lost.is_empty()))
+        }));
         most.acts = cuts(2_000);
         assert!(refusal(&most).contains("1,000,000 bytes"));
         most.acts.clear();

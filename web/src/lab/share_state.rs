@@ -12,11 +12,11 @@ use yew::AttrValue;
 pub(super) struct Sharing {
     pub(super) record: Option<Rc<Record>>,
     pub(super) link: AttrValue,
-    pub(super) linkless: Option<AttrValue>,
+    pub(super) link_error: Option<AttrValue>,
     pub(super) hash: Option<Result<u64, AttrValue>>,
     pub(super) tracing: bool,
     /// The error message, if the last attempt to download an exported file failed.
-    pub(super) unsaved: Option<AttrValue>,
+    pub(super) download_error: Option<AttrValue>,
     pub(super) copied: Option<Copied>,
     /// The worker that replays the simulation to compute its event trace and the hash of that trace. It is
     /// terminated when the share dialog closes.
@@ -24,7 +24,7 @@ pub(super) struct Sharing {
 }
 
 impl Sharing {
-    pub(super) fn unready(&self) -> Option<&'static str> {
+    pub(super) fn unavailable_reason(&self) -> Option<&'static str> {
         export::unavailable(self.record.as_deref())
     }
 
@@ -33,7 +33,7 @@ impl Sharing {
     pub(super) fn replay_failed(&mut self, why: impl Into<AttrValue>) {
         let why = why.into();
         if std::mem::take(&mut self.tracing) {
-            self.unsaved = Some(format!("Failed to create the recording: {why}").into());
+            self.download_error = Some(format!("Failed to create the recording: {why}").into());
         }
         if !matches!(self.hash, Some(Ok(_))) {
             self.hash = Some(Err(why));

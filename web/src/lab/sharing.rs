@@ -59,7 +59,7 @@ impl Lab {
             Ok(query) => {
                 sharing.link = page::address_with(&Route::to(Section::Lab, &query).to_string()).into();
             }
-            Err(why) => sharing.linkless = Some(why.into()),
+            Err(why) => sharing.link_error = Some(why.into()),
         }
         sharing.record = Some(Rc::new(record));
         self.rerun(ctx, false);
@@ -122,7 +122,7 @@ impl Lab {
 
     fn note_saved(&mut self, saved: bool) {
         if let Some(sharing) = &mut self.sharing {
-            sharing.unsaved = (!saved).then_some(REFUSED.into());
+            sharing.download_error = (!saved).then_some(REFUSED.into());
         }
     }
 
@@ -180,25 +180,25 @@ impl Lab {
         let mut files = export::offers(&self.sim.viewer, sharing.record.as_deref());
         files.push(match sharing.tracing {
             true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
-            false => (Export::Trace, "Recording", "save-trace", sharing.unready()),
+            false => (Export::Trace, "Recording", "save-trace", sharing.unavailable_reason()),
         });
         html! {
             <Dialog title="Share and export" testid="share" onclose={on.reform(|()| Intent::Close)}>
                 { link_part(sharing, self.sim.viewer.latest.now_us, &on) }
                 { command_part(sharing, self.command(), &on) }
-                { part("Files", &hint, offers(&files, sharing.unsaved.as_ref(), &on)) }
+                { part("Files", &hint, offers(&files, sharing.download_error.as_ref(), &on)) }
             </Dialog>
         }
     }
 }
 
 fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
-    if let Some(why) = &sharing.linkless {
+    if let Some(why) = &sharing.link_error {
         return html! { <Notice tone={Tone::Warn} title="Cannot create a link" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
     }
     let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
     let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
-    part("Link to this run", &what(acts, now_us), Html::from_iter([link, length(sharing)]))
+    part("Link to this run", &link_description(acts, now_us), Html::from_iter([link, length(sharing)]))
 }
 
 fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
@@ -206,12 +206,16 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
         properties, and prints the same trace hash as shown here. You can also drop the file on the \
         dashboard to open it.";
     let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
-    let file = offers(&[(Export::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
+    let file = offers(
+        &[(Export::Scenario, "Scenario file", "save-scenario", sharing.unavailable_reason())],
+        None,
+        on,
+    );
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
     part("Reproduce on the command line", hint, Html::from_iter([command, file]))
 }
 
-fn what(acts: usize, now_us: u64) -> String {
+fn link_description(acts: usize, now_us: u64) -> String {
     let acts = match acts {
         0 => "no actions".to_owned(),
         1 => "1 action".to_owned(),
@@ -254,9 +258,9 @@ mod tests {
         let mut sharing = Sharing { hash: Some(Ok(7)), tracing: true, ..Sharing::default() };
         sharing.replay_failed("out of memory");
         assert_eq!((&sharing.hash, sharing.tracing), (&Some(Ok(7)), false));
-        assert!(sharing.unsaved.is_some_and(|why| why.contains("out of memory")));
+        assert!(sharing.download_error.is_some_and(|why| why.contains("out of memory")));
         let mut sharing = Sharing::default();
         sharing.replay_failed("out of memory");
-        assert_eq!((sharing.hash, sharing.unsaved), (Some(Err("out of memory".into())), None));
+        assert_eq!((sharing.hash, sharing.download_error), (Some(Err("out of memory".into())), None));
     }
 }

@@ -85,7 +85,7 @@ const LEARNED_US: u64 = 1_000_000;
 
 /// Returns up to `count` entries for the event list, newest first. Identical events on several nodes are
 /// merged into the earliest entry, which then shows how many there were.
-pub fn gathered<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
+pub fn merge_repeated<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -> Vec<Line> {
     // Tracks the events that later ones can be merged into. The key is an event's text without the node name.
     // The value is the time of its latest occurrence, the number of repeats, and its index in `kept`.
     let mut listed: Map<&str, (u64, u32, usize)> = Map::new();
@@ -162,14 +162,14 @@ impl Filter {
         topic.is_highlight() != (self.toggled & (1 << topic as u8) != 0)
     }
 
-    pub fn finds(&self, text: &str) -> bool {
+    pub fn matches_text(&self, text: &str) -> bool {
         let words = self.words.trim();
         words.is_empty() || text.to_lowercase().contains(&words.to_lowercase())
     }
 
-    pub fn takes(&self, line: &Line) -> bool {
+    pub fn matches(&self, line: &Line) -> bool {
         let is_about = self.node.is_none() || self.node == line.node || self.node == line.other;
-        is_about && self.shows(line.topic) && self.finds(&line.text)
+        is_about && self.shows(line.topic) && self.matches_text(&line.text)
     }
 }
 
@@ -230,7 +230,7 @@ pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line
             };
             format!("{who} → {to}: {kind} lost ({why})")
         }
-        TraceEvent::Cut(nodes) => format!("Network partitioned: {}", few(nodes)),
+        TraceEvent::Cut(nodes) => format!("Network partitioned: {}", abbreviate_names(nodes)),
         TraceEvent::Healed => "Network healed".to_owned(),
         TraceEvent::Wrote { key, what } => format!("{who} write request: {what} “{key}”"),
         TraceEvent::Skipped(count) => format!("{count} early events were not retained"),
@@ -383,7 +383,7 @@ fn other(event: &TraceEvent) -> Option<NodeId> {
 }
 
 /// Formats a list of names, showing the first four and the number of remaining ones.
-fn few(nodes: &[NodeId]) -> String {
+fn abbreviate_names(nodes: &[NodeId]) -> String {
     let names: Vec<&str> = nodes.iter().take(4).map(NodeId::as_str).collect();
     match nodes.len() {
         0..=4 => names.join(", "),
@@ -457,9 +457,9 @@ mod tests {
             node: Some(id(node)),
             ..Filter::showing(&Topic::ALL)
         };
-        assert!(Filter::default().takes(&crashed) && !Filter::default().takes(&round));
-        assert!(filter(" CRASH", "n1").takes(&crashed) && !filter(" CRASH", "n1").takes(&round));
-        assert!(!filter("", "n2").takes(&crashed));
+        assert!(Filter::default().matches(&crashed) && !Filter::default().matches(&round));
+        assert!(filter(" CRASH", "n1").matches(&crashed) && !filter(" CRASH", "n1").matches(&round));
+        assert!(!filter("", "n2").matches(&crashed));
         for topic in Topic::ALL {
             let mut filter = Filter::showing(&[]);
             filter.edit(FilterEdit::Toggle(topic));
@@ -480,7 +480,7 @@ mod tests {
         };
         let (wrote, learned) = ("write request: set “k”", "received an update to “k” from n2");
         let lines: Vec<_> = (0..).zip([wrote, learned, learned, wrote, learned]).map(line).collect();
-        let listed: Vec<_> = gathered(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
+        let listed: Vec<_> = merge_repeated(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
         assert_eq!(listed, [4, 3, 1, 0]);
     }
 
@@ -502,7 +502,7 @@ mod tests {
             line(4, "n5", "misses n4 from n3"),
             line(20, "n1", "misses n4"),
         ];
-        let listed: Vec<String> = gathered(lines.iter(), 9).into_iter().map(|line| line.text).collect();
+        let listed: Vec<String> = merge_repeated(lines.iter(), 9).into_iter().map(|line| line.text).collect();
         assert_eq!(listed, ["n1 misses n4", "n3 crashed", "n1 misses n4 · at least 2 similar"]);
     }
 }

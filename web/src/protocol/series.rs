@@ -36,13 +36,13 @@ impl Series {
         }
         self.samples.extend_from_slice(samples);
         if self.samples.len() > SAMPLES_MAX {
-            self.thin();
+            self.downsample();
         }
     }
 
     /// Drops every second sample, but keeps the newest. It also keeps the samples at which a write starts and
     /// finishes propagating, because their difference gives the traffic for that write.
-    fn thin(&mut self) {
+    fn downsample(&mut self) {
         let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
         let (count, mut at, mut informed, mut written_us) = (self.samples.len(), 0, 0, None);
         self.samples.retain(|sample| {

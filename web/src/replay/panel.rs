@@ -65,7 +65,7 @@ pub(super) fn recording(
     now_us: u64,
     on_file: &Callback<Given>,
     on_seek: Callback<u64>,
-    ways: Html,
+    panel_links: Html,
 ) -> Html {
     let incidents = recorded.incidents.iter().rev().map(|&Incident { at_us, is_critical, ref text }| {
         html! {
@@ -90,7 +90,7 @@ pub(super) fn recording(
                         <ol class="recorded-incidents">{ for incidents }</ol>
                     }
                 </section>
-                <nav class="ways" aria-label="More">{ ways }</nav>
+                <nav class="ways" aria-label="More">{ panel_links }</nav>
                 { fact_list("recording-facts", facts(recorded)) }
                 <div class="buttons">{ open_trace(false, on_file) }</div>
                 <div class="caveats">
@@ -153,7 +153,7 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
 }
 
 /// Returns a one-line summary of the recording.
-pub(super) fn in_words(recorded: &Recorded) -> String {
+pub(super) fn summary_line(recorded: &Recorded) -> String {
     let nodes = nodes(recorded.names.len() as u32);
     format!(
         "{} · {nodes} · {} events · {}",

@@ -2,7 +2,7 @@
 
 use super::component::{Msg, Replay};
 use super::keys;
-use super::panel::{in_words, no_recording, recording};
+use super::panel::{no_recording, recording, summary_line};
 use super::state::FileStatus;
 use crate::protocol::recording_summary::RecordingSummary;
 use crate::ui::share::{Intent, offers, part};
@@ -12,7 +12,7 @@ use crate::viewer::export;
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::state::Viewer;
 use crate::viewer::panel::help::SourceHelp;
-use crate::viewer::panel::navigation::ways;
+use crate::viewer::panel::navigation::panel_links;
 use crate::viewer::panel::time_bar::TimeBarSlots;
 use crate::viewer::picture::chart::Chart;
 use crate::viewer::picture::overlay::Overlay;
@@ -36,9 +36,10 @@ impl Replay {
         let on = ctx.link().callback(Msg::Viewer).reform(ViewerMsg::Action);
         let on_file = ctx.link().callback(Msg::OpenFile);
         let title = html! { <p class="picture-source">{ &summary.name }</p> };
-        let home = recording(summary, viewer.latest.now_us, &on_file, on.reform(ViewAction::Seek), ways(&on));
+        let home =
+            recording(summary, viewer.latest.now_us, &on_file, on.reform(ViewAction::Seek), panel_links(&on));
         let slots = Slots {
-            summary: in_words(summary),
+            summary: summary_line(summary),
             banner: Html::default(),
             notices: self.file_error(ctx),
             picture: PictureSlots { title, hint: hint(summary, viewer), ..PictureSlots::default() },

@@ -34,7 +34,7 @@ pub use menu::Menu;
 pub use message::message_ends;
 pub use name::{in_parts, one_line};
 pub use notice::{Announcer, Empty, Notice};
-pub use panel::{Panel, back, close, way};
+pub use panel::{Panel, back, close, nav_row};
 pub use segmented::{Choice, Segmented};
 pub use table::{Column, Fact, RowField, Table, fact_list};
 pub use view_select::view_select;

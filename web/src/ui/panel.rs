@@ -56,6 +56,6 @@ pub fn close(label: &'static str, testid: AttrValue, onclick: Callback<()>) -> H
 }
 
 /// Renders a button that is styled as a row in a list of navigation links.
-pub fn way(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
+pub fn nav_row(label: impl Into<Html>, testid: &'static str, onclick: Callback<MouseEvent>) -> Html {
     html! { <button type="button" class="way" {onclick} data-testid={testid}>{ label.into() }</button> }
 }

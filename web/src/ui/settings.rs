@@ -21,7 +21,7 @@ impl Form<'_> {
     pub fn strategy(&self) -> Html {
         let strategy = self.setup.strategy;
         html! {
-            <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} hint={explained(strategy)}
+            <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} hint={explanation(strategy)}
                 options={["random", "tree", "hybrid", "plumtree"].map(|word| (word.into(), title(word).into())).to_vec()}
                 onchange={self.on.reform(|word: String| Edit::Strategy(word.parse().unwrap_or_default()))} />
         }
@@ -97,7 +97,7 @@ pub fn title(word: &str) -> &'static str {
     }
 }
 
-pub fn explained(strategy: Strategy) -> &'static str {
+pub fn explanation(strategy: Strategy) -> &'static str {
     match strategy {
         Strategy::Random => "Anti-entropy only: in each round, every node synchronises with random peers.",
         Strategy::Tree => {
@@ -123,6 +123,10 @@ mod tests {
             gossip_fields(&setup).contains(&Field::Arity)
         };
         assert!(shows(Strategy::Tree, "2") && shows(Strategy::Hybrid, "many"));
-        assert!(![Strategy::Hybrid, Strategy::Random, Strategy::Plumtree].iter().any(|it| shows(*it, "2")));
+        assert!(
+            ![Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]
+                .iter()
+                .any(|strategy| shows(*strategy, "2"))
+        );
     }
 }

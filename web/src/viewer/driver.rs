@@ -206,7 +206,7 @@ impl Driver {
         }
         if std::mem::take(&mut self.reveals_inspector) {
             // On a phone, the side panel is below the diagram and off screen.
-            page::lift(SIDE);
+            page::scroll_into_view(SIDE);
         }
         if self.is_active() {
             self.meter.work(now_ms() - self.work_started_ms.get());

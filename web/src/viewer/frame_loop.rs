@@ -69,7 +69,7 @@ impl Driver {
         PaintOptions {
             shown_us: self.pace.shown_us(viewer.latest.now_us, self.frame.next_us),
             is_dark: self.is_dark,
-            still: self.reduced_motion,
+            reduced_motion: self.reduced_motion,
             is_guided: overlay.is_guided,
             theory: overlay.chart_theory(),
             band: overlay.band.as_deref(),

@@ -2,7 +2,7 @@
 
 use super::driver::{Driver, DriverEvent, ViewerMsg};
 use super::model::action::{Side, ViewAction};
-use super::model::announce::{announced, status};
+use super::model::announce::{announcement, status};
 use super::model::state::Viewer;
 use super::panel::events_panel::events;
 use super::panel::help::{SourceHelp, help};
@@ -99,7 +99,7 @@ impl Driver {
                     { side(view, overlay, slots.side, on) }
                 </div>
                 { time_bar(view, &self.canvases.chart, overlay, slots.time_bar, self.pace.shortfall(), on) }
-                <Announcer text={announced(view, status)} />
+                <Announcer text={announcement(view, status)} />
                 if view.display.meter {
                     { self.meter() }
                 }
@@ -142,14 +142,14 @@ impl Driver {
         // The ring view draws a partition as a line, and the other views circle the separated nodes.
         let is_partitioned = view.latest.parts > 1;
         let is_ring = view_kind == ViewKind::Ring;
-        let signs = PathSymbols {
+        let fault_symbols = PathSymbols {
             parts: is_partitioned && !is_ring,
             border: is_partitioned && is_ring,
             ..view.latest.fault_symbols
         };
         let hint = if view_kind.has_positions() && !page::is_embedded() { slots.hint } else { None };
         html! {
-            <PicturePanel {view_kind} {signs} has_unknown={view.latest.has_unknown} knows_truth={!view.is_of_real_nodes()}
+            <PicturePanel {view_kind} {fault_symbols} has_unknown={view.latest.has_unknown} knows_truth={!view.is_of_real_nodes()}
                 nodes={view.nodes()} source={slots.title} hint={hint.map(AttrValue::from)}
                 caption={view.caption(self.canvases.rows()).map(AttrValue::from)} options={options(view, slots.zones, on)}
                 selection={selection(view)} canvases={self.canvases.canvases.clone()} {table}

@@ -92,7 +92,7 @@ pub struct Form {
     /// The two-node fault that will be applied once the user names the second node.
     pub between: Option<&'static Fault>,
     /// The number of example values that have been suggested to the user in the `value` input field so far.
-    proposed: usize,
+    proposal_count: usize,
 }
 
 /// Example values that the node inspector suggests in turn for the next write, so that repeated writes
@@ -107,7 +107,7 @@ impl Default for Form {
             counter: "visits".into(),
             other: "1".into(),
             between: None,
-            proposed: 0,
+            proposal_count: 0,
         }
     }
 }
@@ -116,8 +116,8 @@ impl Form {
     /// Fills in the next example value, unless the user has entered a custom value.
     pub fn propose(&mut self) {
         if PROPOSALS.contains(&self.value.as_str()) {
-            self.proposed += 1;
-            self.value = PROPOSALS[self.proposed % PROPOSALS.len()].into();
+            self.proposal_count += 1;
+            self.value = PROPOSALS[self.proposal_count % PROPOSALS.len()].into();
         }
     }
 }

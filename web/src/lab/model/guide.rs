@@ -15,7 +15,9 @@ pub(crate) fn guide(sim: &Simulation) -> Option<String> {
         return None;
     }
     let done: Vec<&Operation> = sim.viewer.done().collect();
-    let is_led = |it: &&Operation| !is_fault(it) || matches!(it, Operation::Crash(_) | Operation::Cut(_));
+    let is_led = |operation: &&Operation| {
+        !is_fault(operation) || matches!(operation, Operation::Crash(_) | Operation::Cut(_))
+    };
     if !done.iter().all(is_led) {
         return None;
     }

@@ -40,7 +40,7 @@ impl Simulation {
         (self.origin.script, self.origin.script_is_exact) = (shared.acts, true);
         (self.viewer.selection.node, self.viewer.display.view_kind_is_own) = (None, false);
         let commands = self.start();
-        self.linked = Some(self.viewer.run);
+        self.linked_run = Some(self.viewer.run);
         if shared.at_us > 0 {
             self.viewer.seek(shared.at_us);
             self.viewer.playback.seeking_link = true;

@@ -27,8 +27,8 @@ impl Simulation {
     }
 
     /// Performs an action that needs no selected node, and resumes playback to show its effect.
-    pub(crate) fn quick_action(&mut self, trial: QuickAction) -> Vec<Command> {
-        let commands = match (trial, self.pick_running_node()) {
+    pub(crate) fn quick_action(&mut self, quick_action: QuickAction) -> Vec<Command> {
+        let commands = match (quick_action, self.pick_running_node()) {
             (QuickAction::Cut, _) => self.cut_halves(),
             (QuickAction::Heal, _) => self.perform(Operation::Heal),
             (_, None) => {
@@ -55,7 +55,7 @@ impl Simulation {
             // everything else, because failure detection and recovery from a partition take seconds.
             let is_quick = matches!(self.viewer.strategy(), Some(Strategy::Tree | Strategy::Hybrid))
                 && !self.viewer.latest.spread.cut;
-            self.viewer.playback.speed = match trial {
+            self.viewer.playback.speed = match quick_action {
                 QuickAction::Write if is_quick => self.viewer.playback.speed.min(SLOW),
                 _ => self.viewer.playback.speed.max(REAL_TIME),
             };
@@ -144,11 +144,11 @@ impl Simulation {
             return self.perform(Operation::Drop(flight.id));
         }
         let Some(node) = self.viewer.selection.node else { return self.prompt_selection() };
-        let of_it = |flight: &&Flight| {
+        let involves_node = |flight: &&Flight| {
             !flight.lost && (u32::from(flight.from) == node || u32::from(flight.to) == node)
         };
         let arrives_us = |flight: &&Flight| flight.sent_us + u64::from(flight.travels_us);
-        match frame.flights.iter().filter(of_it).min_by_key(arrives_us) {
+        match frame.flights.iter().filter(involves_node).min_by_key(arrives_us) {
             Some(flight) => self.perform(Operation::Drop(flight.id)),
             None => {
                 self.viewer.refused = Some("No message to or from this node is in flight.".to_owned());

@@ -27,11 +27,11 @@ pub struct Preset {
 
 /// Returns all presets. The first is the default.
 pub fn all() -> &'static [Preset] {
-    static ALL: LazyLock<Vec<Preset>> = LazyLock::new(made);
+    static ALL: LazyLock<Vec<Preset>> = LazyLock::new(build_presets);
     &ALL
 }
 
-fn made() -> Vec<Preset> {
+fn build_presets() -> Vec<Preset> {
     vec![
         first_rumor(),
         tree_against_random(),
@@ -341,16 +341,16 @@ mod tests {
     use rumormill_core::Status;
 
     fn played(preset: Preset, seconds: u64) -> Frame {
-        let mut machine = SimWorker::new(|| 0.0);
+        let mut worker = SimWorker::new(|| 0.0);
         let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-        let look = ReportOptions { text: true, ..ReportOptions::default() };
-        machine.execute(Request::new(
+        let options = ReportOptions { text: true, ..ReportOptions::default() };
+        worker.execute(Request::new(
             SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
-            look.clone(),
+            options.clone(),
         ));
         let to_us = seconds * 1_000_000;
         loop {
-            match machine.execute(Request::new(PlaybackCommand::Advance { to_us }, look.clone())) {
+            match worker.execute(Request::new(PlaybackCommand::Advance { to_us }, options.clone())) {
                 Report::Frame(frame) if frame.now_us < to_us => {}
                 Report::Frame(frame) => return *frame,
                 other => panic!("{other:?}"),
@@ -371,29 +371,29 @@ mod tests {
 
     /// A running simulation of a preset, which a test can advance and inspect.
     struct Watched {
-        machine: SimWorker,
+        worker: SimWorker,
         now_us: u64,
     }
 
     impl Watched {
         fn new(preset: Preset) -> Self {
-            let mut machine = SimWorker::new(|| 0.0);
+            let mut worker = SimWorker::new(|| 0.0);
             let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-            machine.execute(Request::new(
+            worker.execute(Request::new(
                 SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
                 ReportOptions::default(),
             ));
-            Self { machine, now_us: 0 }
+            Self { worker, now_us: 0 }
         }
 
         /// Advances to `to_ms` and returns a frame with `node`'s details and the membership matrix.
         fn at(&mut self, to_ms: u64, node: u32) -> Frame {
             let view = ViewRequest::Beliefs(0);
-            let look = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
+            let options = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
             while self.now_us < to_ms * 1_000 {
                 match self
-                    .machine
-                    .execute(Request::new(PlaybackCommand::Advance { to_us: to_ms * 1_000 }, look.clone()))
+                    .worker
+                    .execute(Request::new(PlaybackCommand::Advance { to_us: to_ms * 1_000 }, options.clone()))
                 {
                     Report::Frame(frame) if frame.now_us < to_ms * 1_000 => self.now_us = frame.now_us,
                     Report::Frame(frame) => return *frame,
@@ -408,7 +408,10 @@ mod tests {
     fn write_crosses_zones_once_and_moved_node_is_delayed() {
         let mut run = Watched::new(ocean());
         let flights = run.at(2_150, 0).flights;
-        assert_eq!(flights.iter().filter(|it| it.payload && (it.from < 12) != (it.to < 12)).count(), 1);
+        assert_eq!(
+            flights.iter().filter(|flight| flight.payload && (flight.from < 12) != (flight.to < 12)).count(),
+            1
+        );
         let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.learned);
         assert_eq!(learned(&mut run), Some((2_100_000, 1)));
         let mut moved = ocean();

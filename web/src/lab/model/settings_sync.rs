@@ -11,8 +11,8 @@ use rumormill_sim::Network;
 impl Simulation {
     /// Returns the gossip and network settings that are in effect at simulated time `at_us`, in the history
     /// that is being played.
-    pub(crate) fn set_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
-        let mut set = self.settings.history.begun?;
+    pub(crate) fn settings_at(&self, at_us: u64) -> Option<(Tuning, Network)> {
+        let mut set = self.settings.history.initial_settings?;
         for (_, operation) in
             self.viewer.latest.series.operations().iter().take_while(|(done_us, _)| *done_us <= at_us)
         {
@@ -26,8 +26,8 @@ impl Simulation {
     }
 
     /// Updates the settings panel after a seek, so that it shows the settings in effect at the current time.
-    pub(crate) fn follow(&mut self) {
-        let Some((tuning, network)) = self.set_at(self.viewer.latest.now_us) else { return };
+    pub(crate) fn sync_settings(&mut self) {
+        let Some((tuning, network)) = self.settings_at(self.viewer.latest.now_us) else { return };
         let Some(Source::Simulation(scenario)) = &mut self.viewer.source else { return };
         if (scenario.tuning, scenario.network) == (tuning, network) {
             return;
@@ -35,8 +35,8 @@ impl Simulation {
         (scenario.tuning, scenario.network) = (tuning, network);
         // If the user entered these settings earlier, restore the text exactly as it was typed. Settings from
         // a script or a shared URL were never typed, so generate the field values for them.
-        let stood = self.settings.history.of(tuning, network).cloned();
-        if let Some(setup) = stood.or_else(|| self.settings.setup.tuned(tuning, network)) {
+        let typed = self.settings.history.of(tuning, network).cloned();
+        if let Some(setup) = typed.or_else(|| self.settings.setup.with_settings(tuning, network)) {
             // Keep the node count and random seed that are in the settings panel. They cannot change during a
             // simulation, so any edits to them are meant for the next one.
             let kept =

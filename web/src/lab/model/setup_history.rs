@@ -11,7 +11,7 @@ const SETUPS_MAX: usize = 256;
 /// The successive values of the settings panel during one simulation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
-    pub(super) begun: Option<(Tuning, Network)>,
+    pub(super) initial_settings: Option<(Tuning, Network)>,
     setups: Vec<Setup>,
 }
 
@@ -19,7 +19,7 @@ impl History {
     /// Records the settings panel's values at the start of a new simulation.
     pub(crate) fn begin(&mut self, setup: &Setup) {
         self.setups.clear();
-        self.begun = meant(setup);
+        self.initial_settings = runtime_settings(setup);
         self.note(setup);
     }
 
@@ -35,10 +35,10 @@ impl History {
 
     /// Returns the most recent settings panel values that produce `tuning` and `network`.
     pub(super) fn of(&self, tuning: Tuning, network: Network) -> Option<&Setup> {
-        self.setups.iter().rev().find(|setup| meant(setup) == Some((tuning, network)))
+        self.setups.iter().rev().find(|setup| runtime_settings(setup) == Some((tuning, network)))
     }
 }
 
-fn meant(setup: &Setup) -> Option<(Tuning, Network)> {
+fn runtime_settings(setup: &Setup) -> Option<(Tuning, Network)> {
     setup.scenario().ok().map(|scenario| (scenario.tuning, scenario.network))
 }

@@ -39,7 +39,7 @@ pub struct Simulation {
     pub settings: Settings,
     pub origin: Origin,
     /// The value that `run` had for the simulation that was opened from a shared URL, if any.
-    pub linked: Option<u32>,
+    pub linked_run: Option<u32>,
     /// The notice that reports the result of opening a shared URL.
     pub link_note: Option<LinkNote>,
     /// The user's progress in the step-by-step tutorial, while it is open.
@@ -92,7 +92,7 @@ impl Simulation {
         match action {
             Action::View(ViewAction::ViewQuery(view_query)) => return self.apply_query(view_query),
             Action::View(action) => return self.viewer.dispatch(action),
-            Action::Story(wish) => return self.move_story(wish),
+            Action::Story(movement) => return self.move_story(movement),
             Action::Preset(name) => return self.take_preset(&name),
             Action::OpenLink(Ok(opened)) => return self.open_link(*opened),
             Action::OpenLink(Err(why)) => self.link_note = Some(LinkNote::Refused(why)),
@@ -120,7 +120,7 @@ impl Simulation {
             }
             Action::Do(operation) => return self.perform(operation),
             Action::Fault(fault, node) => return self.inject_fault(fault, node),
-            Action::Try(trial) => return self.quick_action(trial),
+            Action::Try(quick_action) => return self.quick_action(quick_action),
             Action::CutHalves => return self.cut_halves(),
             Action::Write => return self.write(),
             Action::Increment => {
@@ -158,7 +158,7 @@ impl Simulation {
             frame.course.is_some() || frame.turned_us.is_some() || self.viewer.playback.seeking_link;
         let needs_render = self.viewer.apply_frame(frame);
         if was_in_past || has_jumped {
-            self.follow();
+            self.sync_settings();
         }
         needs_render
     }

@@ -95,21 +95,21 @@ fn figures_are_independent_of_seek_direction() {
     let mut then = Vec::new();
     for _ in 0..5 {
         pair.play(1);
-        then.push((pair.sim.viewer.latest.now_us, pair.sim.viewer.of_change()));
+        then.push((pair.sim.viewer.latest.now_us, pair.sim.viewer.write_cost()));
     }
     assert!(then.iter().filter(|(_, sent)| sent.is_some_and(|sent| !sent.is_whole)).count() >= 2, "{then:?}");
     for (us, sent) in then.into_iter().rev() {
         pair.dispatch(ViewAction::Seek(us));
-        assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.of_change()), (us, sent));
+        assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.write_cost()), (us, sent));
     }
 }
 
 #[test]
 fn guide_advances_with_each_action() {
     let mut pair = Pair::new();
-    let mut text_of = |trial: Option<QuickAction>, to_us: u64| {
-        if let Some(trial) = trial {
-            pair.dispatch(Action::Try(trial));
+    let mut text_of = |quick_action: Option<QuickAction>, to_us: u64| {
+        if let Some(quick_action) = quick_action {
+            pair.dispatch(Action::Try(quick_action));
         }
         pair.play_to(to_us);
         guide(&pair.sim).unwrap_or_default()
@@ -474,8 +474,8 @@ fn next_message_of_node_can_be_dropped() {
             panic!("no frame")
         };
         pair.sim.viewer.latest.now_us = frame.now_us;
-        let of_it = |flight: &&Flight| (flight.from == 0 || flight.to == 0) && flight.payload;
-        flights = frame.flights.iter().filter(of_it).count();
+        let involves_node = |flight: &&Flight| (flight.from == 0 || flight.to == 0) && flight.payload;
+        flights = frame.flights.iter().filter(involves_node).count();
         if flights > 0 {
             let commands = pair.sim.drop_next(&frame);
             assert!(
@@ -595,7 +595,7 @@ fn link_reproduces_run_with_setting_changes() {
     while other.sim.viewer.latest.now_us < pair.sim.viewer.latest.now_us {
         other.execute(vec![PlaybackCommand::Advance { to_us: pair.sim.viewer.latest.now_us }.into()]);
     }
-    assert!(!other.sim.viewer.playback.playing && other.sim.linked == Some(other.sim.viewer.run));
+    assert!(!other.sim.viewer.playback.playing && other.sim.linked_run == Some(other.sim.viewer.run));
     assert_eq!(
         other.sim.link_note,
         Some(LinkNote::Opened(pair.sim.viewer.latest.series.operations().len() + 1))

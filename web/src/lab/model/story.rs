@@ -62,8 +62,8 @@ impl Simulation {
         })
     }
 
-    pub(super) fn move_story(&mut self, wish: Move) -> Vec<Command> {
-        let (scene, goes_on) = match (wish, self.story) {
+    pub(super) fn move_story(&mut self, movement: Move) -> Vec<Command> {
+        let (scene, continues_run) = match (movement, self.story) {
             (Move::To(step), _) => (SCENES.iter().position(|scene| scene.step == step).unwrap_or(0), false),
             (Move::Next, Some(Story { scene, phase: Phase::Over, .. })) if scene + 1 < SCENES.len() => {
                 (scene + 1, SCENES[scene].cluster == SCENES[scene + 1].cluster)
@@ -80,7 +80,7 @@ impl Simulation {
             }
         };
         let Scene { view_kind, speed, .. } = SCENES[scene];
-        let mut commands = if goes_on { Vec::new() } else { self.catch_up(scene) };
+        let mut commands = if continues_run { Vec::new() } else { self.catch_up(scene) };
         (self.viewer.display.view_kind, self.viewer.display.view_kind_is_own, self.viewer.playback.speed) =
             (view_kind, true, speed);
         (self.viewer.selection.write, self.viewer.display.side) = (None, Side::Home);
@@ -94,8 +94,9 @@ impl Simulation {
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
         let Scene { cluster, at_ms, .. } = SCENES[scene];
         let before = SCENES[..scene].iter().filter(|before| before.cluster == cluster);
-        let script =
-            before.clone().flat_map(|it| (it.operations)().into_iter().map(|what| (it.at_ms * 1_000, what)));
+        let script = before
+            .clone()
+            .flat_map(|scene| (scene.operations)().into_iter().map(|what| (scene.at_ms * 1_000, what)));
         self.load(&presets::all()[0]);
         (self.settings.setup.strategy, self.origin.script, self.origin.script_is_exact) =
             (cluster.strategy, script.collect(), true);

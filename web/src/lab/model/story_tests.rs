@@ -6,9 +6,9 @@ use crate::lab::model::state::tests::Pair;
 use crate::viewer::model::view_query::ViewQuery;
 use rumormill_core::Strategy;
 
-/// Navigates the tutorial as `wish` requests, plays the scene to its end and returns the caption.
-fn go(pair: &mut Pair, wish: Move) -> String {
-    pair.dispatch(Action::Story(wish));
+/// Navigates the tutorial as `movement` requests, plays the scene to its end and returns the caption.
+fn go(pair: &mut Pair, movement: Move) -> String {
+    pair.dispatch(Action::Story(movement));
     for _ in 0..2_000 {
         let commands = pair.sim.advance_story().unwrap_or_default();
         let seek = pair.sim.viewer.take_seek();
@@ -92,8 +92,8 @@ fn captions_match_simulated_run() {
 #[test]
 fn linked_step_matches_sequential_playback() {
     let (mut walked, mut step) = (Pair::new(), 0);
-    for wish in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
-        let caption = go(&mut walked, wish);
+    for movement in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
+        let caption = go(&mut walked, movement);
         if walked.sim.story_step() > Some(step) {
             step += 1;
             assert_eq!(go(&mut Pair::new(), Move::To(step)), caption);

@@ -9,7 +9,7 @@ use crate::setup::{Errors, Field, Setup};
 use crate::ui::settings::Form;
 use crate::ui::{Button, ButtonKind, IconName, Notice, Panel, Tone};
 use crate::viewer::model::action::Side;
-use crate::viewer::panel::navigation::{way, ways};
+use crate::viewer::panel::navigation::{panel_link, panel_links};
 use yew::prelude::*;
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -33,8 +33,8 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
     let on = &props.on;
     let on_view = on.reform(Action::View);
     let preset = presets::find(props.preset);
-    let attempt = |label: &'static str, icon, testid: &'static str, title: &'static str, trial| {
-        html! { <Button {label} {icon} {testid} {title} onclick={on.reform(move |()| Action::Try(trial))} /> }
+    let attempt = |label: &'static str, icon, testid: &'static str, title: &'static str, quick_action| {
+        html! { <Button {label} {icon} {testid} {title} onclick={on.reform(move |()| Action::Try(quick_action))} /> }
     };
     let form = Form { prefix: "", setup: &props.setup, on: on.reform(Action::Edit) };
     html! {
@@ -68,8 +68,8 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                     <a class="way" href={Route::to(Section::Compare, &cases::write(&props.setup)).to_string()} data-testid="to-compare">
                         { "Compare strategies" }
                     </a>
-                    { way("More settings", "open-settings", Side::Settings, &on_view) }
-                    { ways(&on_view) }
+                    { panel_link("More settings", "open-settings", Side::Settings, &on_view) }
+                    { panel_links(&on_view) }
                 </nav>
             </div>
         </Panel>

@@ -10,7 +10,7 @@ use yew::prelude::*;
 
 pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
     let Caption { step, title, text, button, is_playing } = caption;
-    let go = |wish| on.reform(move |()| Action::Story(wish));
+    let go = |movement| on.reform(move |()| Action::Story(movement));
     html! {
         <section class="panel story" aria-label="Story" data-testid="story" data-step={step.to_string()}>
             <h2 class="story-title"><span class="muted num">{ format!("{step} of {STEPS}") }</span>{ " " }{ title }</h2>
@@ -22,8 +22,8 @@ pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<
                 if step > 1 {
                     <Button label="Back" kind={ButtonKind::Quiet} testid="story-back" onclick={go(Move::To(step - 1))} />
                 }
-                if let Some((label, wish)) = button {
-                    <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(wish)} />
+                if let Some((label, movement)) = button {
+                    <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(movement)} />
                 } else {
                     <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>
                     <a class="button story-away" href={Route::to(Section::Live, "").to_string()}>{ "Open Live" }</a>

@@ -48,8 +48,8 @@ pub fn status(view: &Viewer) -> (Tone, String) {
 
 /// Returns the text that screen readers announce: the cluster status, the gossip round, the node that the
 /// most peers suspect, and any automatic change of visualisation.
-pub fn announced(view: &Viewer, words: String) -> String {
-    let words = spoken(view, words);
+pub fn announcement(view: &Viewer, words: String) -> String {
+    let words = spoken_status(view, words);
     let is_switched =
         view.is_fresh() && view.display.view_kind == ViewKind::Grid && !view.display.view_kind_is_own;
     match view.caption(0).filter(|_| is_switched) {
@@ -60,7 +60,7 @@ pub fn announced(view: &Viewer, words: String) -> String {
 
 /// Returns the status text for screen readers. It includes the gossip round only while a write spreads and
 /// when it completes, so that an idle cluster causes no repeated announcements.
-fn spoken(view: &Viewer, words: String) -> String {
+fn spoken_status(view: &Viewer, words: String) -> String {
     let Spread { informed, up, complete_us, .. } = view.latest.spread;
     let round = |us: u64| us / view.interval_us().max(1);
     let counts = || format!("{} of {} have the write", group(u64::from(informed)), group(u64::from(up)));
@@ -89,7 +89,7 @@ mod tests {
     fn announcement_includes_round_and_most_suspected_node() {
         let scenario = Setup::default().scenario().expect("the default setup is valid");
         let mut view = Viewer { source: Some(Source::Simulation(Box::new(scenario))), ..Viewer::default() };
-        let text_of = |view: &Viewer| spoken(view, status(view).1);
+        let text_of = |view: &Viewer| spoken_status(view, status(view).1);
         (view.latest.run, view.latest.spread.up) = (view.run, 100);
         assert_eq!(text_of(&view), "No writes yet");
         view.latest.now_us = 6_400_000;

@@ -55,13 +55,13 @@ impl Viewer {
         let mut needs_render = !frame.done.is_empty() || frame.turned_us.is_some();
         if let Some(course) = frame.course.take() {
             (self.latest.branches, self.latest.branch) = (course.branches, course.current);
-            self.latest.log.look_at(self.latest.branch, &self.latest.branches);
+            self.latest.log.switch_branch(self.latest.branch, &self.latest.branches);
             self.latest.series = Series::default();
             self.latest.series.extend(&course.samples, &course.done);
             needs_render = true;
         }
         if let Some(turned_us) = frame.turned_us {
-            self.latest.log.turn(turned_us);
+            self.latest.log.on_seek(turned_us);
         }
         self.latest.series.extend(&frame.samples, &frame.done);
         if let Some(goal_us) = self.playback.goal_us {

@@ -43,7 +43,7 @@ impl Viewer {
                 (self.display.view_kind, self.display.view_kind_is_own) = (view_kind, true);
                 return self.request_report();
             }
-            ViewAction::ViewQuery(view_query) => return self.go_to(view_query),
+            ViewAction::ViewQuery(view_query) => return self.apply_query(view_query),
             ViewAction::Window(window_us) => {
                 self.display.window_us = window_us;
                 return self.request_report();

@@ -3,7 +3,7 @@
 //! later entries are kept.
 
 use crate::protocol::Branch;
-use crate::protocol::event_text::{Filter, Line, Topic, gathered};
+use crate::protocol::event_text::{Filter, Line, Topic, merge_repeated};
 
 /// Maximum number of entries in each list of an event log. Highlighted events and other events are separate
 /// lists.
@@ -14,8 +14,8 @@ pub const LINES_MAX: usize = 500;
 pub struct Log {
     branch: usize,
     /// One event log for each alternative history (branch) of the simulation, by branch index.
-    books: Vec<BranchLog>,
-    made: u64,
+    branch_logs: Vec<BranchLog>,
+    last_number: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -29,60 +29,61 @@ struct BranchLog {
     received_us: u64,
     /// Whether a seek just jumped to `received_us`, so that the worker may send events at exactly that time
     /// again.
-    is_turned: bool,
+    follows_seek: bool,
 }
 
 impl Log {
     /// Switches to the event log of the alternative history with index `branch`. A new history's log starts
     /// with its parent's events up to the time at which they diverge.
-    pub fn look_at(&mut self, branch: u32, branches: &[Branch]) {
+    pub fn switch_branch(&mut self, branch: u32, branches: &[Branch]) {
         self.branch = branch as usize;
-        for new in self.books.len()..=self.branch {
-            let from =
-                branches.get(new).and_then(|new| Some((self.books.get(new.parent? as usize)?, new.from_us)));
-            let book = from.map(|(parent, from_us)| parent.until(from_us)).unwrap_or_default();
-            self.books.push(book);
+        for new in self.branch_logs.len()..=self.branch {
+            let from = branches
+                .get(new)
+                .and_then(|new| Some((self.branch_logs.get(new.parent? as usize)?, new.from_us)));
+            let branch_log = from.map(|(parent, from_us)| parent.until(from_us)).unwrap_or_default();
+            self.branch_logs.push(branch_log);
         }
     }
 
     /// Records a seek to `at_us`. The worker then sends the events from that time again.
-    pub fn turn(&mut self, at_us: u64) {
-        if let Some(book) = self.books.get_mut(self.branch) {
-            (book.received_us, book.is_turned) = (at_us, true);
+    pub fn on_seek(&mut self, at_us: u64) {
+        if let Some(branch_log) = self.branch_logs.get_mut(self.branch) {
+            (branch_log.received_us, branch_log.follows_seek) = (at_us, true);
         }
     }
 
     /// Adds the event log entries that the worker produced between the previous call and `now_us`.
     pub fn take(&mut self, lines: Vec<Line>, now_us: u64) {
-        if self.books.is_empty() {
-            self.books.push(BranchLog::default());
+        if self.branch_logs.is_empty() {
+            self.branch_logs.push(BranchLog::default());
         }
-        let made = &mut self.made;
+        let last_number = &mut self.last_number;
         let numbered = lines.into_iter().map(|line| {
-            *made += 1;
-            Line { number: *made, ..line }
+            *last_number += 1;
+            Line { number: *last_number, ..line }
         });
         let (highlights, others): (Vec<_>, _) = numbered.partition(|line| line.topic.is_highlight());
-        let book = &mut self.books[self.branch];
-        for (known, new) in [(&mut book.highlights, highlights), (&mut book.others, others)] {
-            if book.is_turned {
-                let again = upto(&new, book.received_us);
+        let branch_log = &mut self.branch_logs[self.branch];
+        for (known, new) in [(&mut branch_log.highlights, highlights), (&mut branch_log.others, others)] {
+            if branch_log.follows_seek {
+                let again = upto(&new, branch_log.received_us);
                 known.retain(|old| !again.iter().any(|new| (new.at_us, &new.text) == (old.at_us, &old.text)));
             }
-            replace(known, book.received_us, now_us, new);
+            replace(known, branch_log.received_us, now_us, new);
         }
-        (book.received_us, book.is_turned) = (now_us, false);
+        (branch_log.received_us, branch_log.follows_seek) = (now_us, false);
     }
 
     /// Returns up to `count` log entries that match `filter` and are not later than `now_us`, newest first.
     pub fn newest(&self, filter: &Filter, now_us: u64, count: usize) -> Vec<Line> {
-        let Some(book) = self.books.get(self.branch) else { return Vec::new() };
-        let (highlights, others) = (upto(&book.highlights, now_us), upto(&book.others, now_us));
+        let Some(branch_log) = self.branch_logs.get(self.branch) else { return Vec::new() };
+        let (highlights, others) = (upto(&branch_log.highlights, now_us), upto(&branch_log.others, now_us));
         if *filter == Filter::default() {
-            return gathered(highlights.iter(), count);
+            return merge_repeated(highlights.iter(), count);
         }
-        let mut highlights = highlights.iter().rev().filter(|line| filter.takes(line)).peekable();
-        let mut others = others.iter().rev().filter(|line| filter.takes(line)).peekable();
+        let mut highlights = highlights.iter().rev().filter(|line| filter.matches(line)).peekable();
+        let mut others = others.iter().rev().filter(|line| filter.matches(line)).peekable();
         let mut shown = Vec::new();
         while shown.len() < count {
             let at = |line: &&Line| (line.at_us, line.number);
@@ -95,7 +96,9 @@ impl Log {
 
     /// Returns `true` if an event that the event list shows by default occurred at or before `now_us`.
     pub fn has_any(&self, now_us: u64) -> bool {
-        self.books.get(self.branch).is_some_and(|book| !upto(&book.highlights, now_us).is_empty())
+        self.branch_logs
+            .get(self.branch)
+            .is_some_and(|branch_log| !upto(&branch_log.highlights, now_us).is_empty())
     }
 }
 
@@ -106,7 +109,7 @@ impl BranchLog {
             highlights: lines(&self.highlights),
             others: lines(&self.others),
             received_us: at_us,
-            is_turned: false,
+            follows_seek: false,
         }
     }
 }
@@ -149,15 +152,15 @@ mod tests {
         let branches = [branch(None, 0), branch(Some(0), 2)];
         let fault = |at_us, text: &str| vec![line(at_us, Topic::Fault, text)];
         let mut log = Log::default();
-        log.look_at(0, &branches);
+        log.switch_branch(0, &branches);
         log.take(fault(1, "a"), 1);
         log.take(fault(3, "b"), 3);
-        log.look_at(1, &branches);
+        log.switch_branch(1, &branches);
         log.take(fault(4, "c"), 4);
         assert_eq!(words(&log, 4), "ca");
-        log.look_at(0, &branches);
+        log.switch_branch(0, &branches);
         assert_eq!((words(&log, 4), words(&log, 2)), ("ba".into(), "a".into()));
-        log.turn(0);
+        log.on_seek(0);
         log.take(fault(1, "A"), 2);
         assert_eq!(words(&log, 4), "bA", "resent lines replace the earlier ones");
     }
@@ -168,7 +171,7 @@ mod tests {
         log.take(vec![added.clone()], 0);
         log.take(vec![added.clone()], 0);
         assert_eq!(words(&log, 0), "aa", "both identical events are kept");
-        log.turn(0);
+        log.on_seek(0);
         log.take(vec![added.clone(), added], 1);
         assert_eq!(words(&log, 1), "aa");
     }

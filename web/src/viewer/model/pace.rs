@@ -32,7 +32,7 @@ pub struct Pace {
     due_us: f64,
     text_at_ms: Option<f64>,
     /// The moving average of the actual playback speed divided by the requested speed.
-    reached: f64,
+    speed_ratio: f64,
 }
 
 impl Pace {
@@ -79,19 +79,19 @@ impl Pace {
 
     /// Records the fraction of the requested simulated time that the worker covered in one command.
     pub fn note_reached(&mut self, part: f64) {
-        self.reached += (part - self.reached) * 0.1;
+        self.speed_ratio += (part - self.speed_ratio) * 0.1;
     }
 
     /// Returns the actual playback speed as a fraction of the requested speed, if the simulation cannot keep
     /// up.
     pub fn shortfall(&self) -> Option<f64> {
-        (self.reached > 0.0 && self.reached < 0.8).then_some(self.reached)
+        (self.speed_ratio > 0.0 && self.speed_ratio < 0.8).then_some(self.speed_ratio)
     }
 
     /// Resets the playback timing for a new simulation.
     pub fn restart(&mut self) {
         self.due_us = 0.0;
-        self.reached = 1.0;
+        self.speed_ratio = 1.0;
     }
 }
 

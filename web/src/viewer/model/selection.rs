@@ -38,7 +38,7 @@ impl Viewer {
     }
 
     /// Applies the visualisation and selection from a URL query. Omitted parameters use their defaults.
-    pub(crate) fn go_to(&mut self, view_query: ViewQuery) -> Vec<Command> {
+    pub(crate) fn apply_query(&mut self, view_query: ViewQuery) -> Vec<Command> {
         let view_kind = view_query.view_kind.unwrap_or_default();
         if view_kind != self.display.view_kind {
             (self.display.view_kind, self.display.view_kind_is_own) = (view_kind, true);

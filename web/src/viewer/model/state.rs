@@ -217,7 +217,7 @@ impl Viewer {
 
     /// Returns the cluster's traffic from the time of the latest write until that write reached all nodes, or
     /// until now if it is still spreading.
-    pub fn of_change(&self) -> Option<Sent> {
+    pub fn write_cost(&self) -> Option<Sent> {
         let since_us = self.latest.spread.since_us?;
         let complete_us = self.latest.spread.complete_us;
         let (before, after) = self.latest.series.around(since_us, complete_us.unwrap_or(since_us))?;

@@ -73,7 +73,7 @@ impl ClusterStatus {
     }
 
     /// Returns a short explanation of the status for the user.
-    pub fn explained(self) -> &'static str {
+    pub fn explanation(self) -> &'static str {
         match self {
             Self::Nothing => "There is no cluster.",
             Self::Starting => "The nodes are starting.",

@@ -25,15 +25,15 @@ pub fn inspector(view: &Viewer, node: u32, actions: Html, on: &Callback<ViewActi
         <Panel key="node" {title} testid="inspector" actions={close} scrolls=true class="lab-node">
             <div class="stack">
                 { actions }
-                { trouble(detail) }
-                { knowledge(view, detail) }
+                { faults(detail) }
+                { write_status(view, detail) }
                 if let (true, Some(inside)) = (recorded, &detail.inside) {
                     { recorded_details(inside, members(view, detail, inside, on)) }
                 } else if recorded {
                     <Empty title="Not recorded">{ "The file has no events from this node up to this time. Its state is inferred \
                         from other nodes' events." }</Empty>
                 } else if let Some(inside) = &detail.inside {
-                    { within(view, on, detail, inside) }
+                    { internals(view, on, detail, inside) }
                 } else {
                     <Empty title="Not running">{ "Restart the node to rejoin the cluster." }</Empty>
                 }
@@ -44,7 +44,7 @@ pub fn inspector(view: &Viewer, node: u32, actions: Html, on: &Callback<ViewActi
 }
 
 /// Renders the faults injected into a node's process, clock and network paths, if any.
-fn trouble(detail: &Detail) -> Html {
+fn faults(detail: &Detail) -> Html {
     let facts = detail.trouble.facts();
     if facts.is_empty() {
         return Html::default();
@@ -58,7 +58,7 @@ fn trouble(detail: &Detail) -> Html {
 
 /// Renders the route by which the inspected node received the highlighted write, or the reason that it lacks
 /// that write.
-fn knowledge(view: &Viewer, detail: &Detail) -> Html {
+fn write_status(view: &Viewer, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
             <p class="field-hint" data-testid="node-write-state">{ describe_write(detail, view) }</p>
@@ -135,7 +135,7 @@ fn describe_write(detail: &Detail, view: &Viewer) -> String {
     }
 }
 
-fn within(view: &Viewer, on: &Callback<ViewAction>, detail: &Detail, inside: &NodeInternals) -> Html {
+fn internals(view: &Viewer, on: &Callback<ViewAction>, detail: &Detail, inside: &NodeInternals) -> Html {
     html! {
         <>
             <section aria-label="Store">

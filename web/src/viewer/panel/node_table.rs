@@ -45,7 +45,7 @@ pub fn node_table(view: &Viewer, actions: Option<&RowActions>, on: &Callback<Vie
         .as_ref()
         .filter(|detail| view.display.beliefs && Some(detail.node) == view.selection.node);
     let believer = detail.and_then(|detail| Some((&detail.id, &detail.inside.as_ref()?.beliefs)));
-    let turn = |to: u32| on.reform(move |()| ViewAction::Page(to));
+    let on_page = |to: u32| on.reform(move |()| ViewAction::Page(to));
     let mut columns = vec![Column::text("Node")];
     columns.extend(believer.map(|(name, _)| Column::text(format!("As seen by {name}"))));
     columns.extend(NODE_FIELDS.iter().filter_map(RowField::column));
@@ -57,14 +57,14 @@ pub fn node_table(view: &Viewer, actions: Option<&RowActions>, on: &Callback<Vie
             if view.pages() > 1 {
                 <div class="pager">
                     <Button label="Previous" testid="page-before" disabled={view.display.page == 0}
-                        onclick={turn(view.display.page.saturating_sub(1))} />
+                        onclick={on_page(view.display.page.saturating_sub(1))} />
                     <span class="muted num" data-testid="page">
                         if let (Some(first), Some(last)) = (view.latest.rows.first(), view.latest.rows.last()) {
                             { format!("Nodes {} to {}", first.id, last.id) }
                         }
                     </span>
                     <Button label="Next" testid="page-next" disabled={view.display.page + 1 >= view.pages()}
-                        onclick={turn(view.display.page + 1)} />
+                        onclick={on_page(view.display.page + 1)} />
                 </div>
             }
             if view.is_recording() {

@@ -26,7 +26,7 @@ pub struct PicturePanelProps {
     pub view_kind: ViewKind,
     /// The kinds of network fault that the cluster diagram currently shows, so that its legend can explain
     /// them.
-    pub signs: PathSymbols,
+    pub fault_symbols: PathSymbols,
     /// Whether the open recording lacks the data to tell if some node has received the highlighted write.
     pub has_unknown: bool,
     /// Whether the nodes' actual states are known. They are not in a recording of real nodes, which contains
@@ -70,7 +70,7 @@ pub fn PicturePanel(props: &PicturePanelProps) -> Html {
                 <div class="legends">
                     if props.view_kind.has_positions() {
                         { legend(false, props.has_unknown) }
-                        { path_legend(props.signs) }
+                        { path_legend(props.fault_symbols) }
                     } else if props.view_kind == ViewKind::Writes {
                         { writes_legend() }
                     } else if props.view_kind.is_matrix() {

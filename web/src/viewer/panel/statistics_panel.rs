@@ -18,7 +18,7 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
                 if view.is_of_real_nodes() {
                     <p class="field-hint">{ "Only traced messages are counted, including dashboard traffic. Live nodes do not \
                         trace every message." }</p>
-                } else if let Some(sent) = view.of_change() {
+                } else if let Some(sent) = view.write_cost() {
                     <section aria-label="Latest write">
                         <h3>{ if sent.is_whole { "Cost of the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>

@@ -50,8 +50,8 @@ pub fn time_bar(
         more_steps.push((FORK, true, on_fork));
     }
     let have = if view.is_recording() { "known to have" } else { "have" };
-    let covered = html! {
-        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the write: " }<b data-testid="covered">{ covered(&view.latest.spread) }</b>
+    let coverage = html! {
+        <p class="covered num"><i class="key key-fresh"></i>{ have }{ " the write: " }<b data-testid="covered">{ coverage(&view.latest.spread) }</b>
             if view.is_recording() && view.latest.spread.up < view.nodes() { { " (running nodes)" } }
             if let Some(theory) = theory {
                 <span title={theory.to_owned()}><i class="key key-theory"></i>{ "theory" }</span>
@@ -65,7 +65,7 @@ pub fn time_bar(
     TimeBar {
         prefix: "",
         state,
-        scale: Html::from_iter([course(view, chart, theory, slots.chart_values, on), slots.branches]),
+        scale: Html::from_iter([chart_with_slider(view, chart, theory, slots.chart_values, on), slots.branches]),
         play: (label, icon, kind),
         on_play: on.reform(|()| ViewAction::PlayPause),
         clock: html! { <><span class="sr-only">{ "Time " }</span>{ view.time(view.latest.now_us) }{ zone }</> },
@@ -83,7 +83,7 @@ pub fn time_bar(
         more_steps,
         controls: Html::from_iter([
             zoom.unwrap_or_default(),
-            covered,
+            coverage,
             speed(view.playback.speed, shortfall.filter(|_| view.playback.playing), on),
         ]),
     }
@@ -91,7 +91,7 @@ pub fn time_bar(
 }
 
 /// Renders the chart, with the time slider and the marks drawn over it.
-fn course(
+fn chart_with_slider(
     view: &Viewer,
     chart: &NodeRef,
     theory: Option<&str>,
@@ -102,7 +102,7 @@ fn course(
         (view.playback.seek_us.or(view.playback.goal_us).unwrap_or(view.latest.now_us), view.range());
     let theory = theory.map(|theory| format!(" Theory: {theory}.")).unwrap_or_default();
     let label =
-        format!("Nodes known to have the latest write over time: {}.{theory}", covered(&view.latest.spread));
+        format!("Nodes known to have the latest write over time: {}.{theory}", coverage(&view.latest.spread));
     let spoken = if view.epoch_us().is_some() {
         view.time(shown_us)
     } else {
@@ -127,7 +127,7 @@ fn course(
 }
 
 /// Describes the propagation of the latest write.
-fn covered(spread: &Spread) -> String {
+fn coverage(spread: &Spread) -> String {
     match (spread.since_us, spread.complete_us) {
         (None, _) => "no writes".to_owned(),
         (Some(since), Some(complete)) => {
@@ -171,7 +171,7 @@ mod tests {
         let check = |took_us: u64, hops, expected: &str| {
             let complete_us = Some(5 + took_us);
             let spread = Spread { since_us: Some(5), complete_us, hops, ..Spread::default() };
-            assert_eq!(covered(&spread), expected);
+            assert_eq!(coverage(&spread), expected);
         };
         check(500_000, 5, "all, after 0.500 s over 5 hops");
         check(312, 1, "all, after 312 µs over 1 hop");

@@ -51,7 +51,7 @@ pub struct PaintOptions<'a> {
     pub shown_us: u64,
     pub is_dark: bool,
     /// Whether animation is disabled.
-    pub still: bool,
+    pub reduced_motion: bool,
     /// Whether a tutorial is open.
     pub is_guided: bool,
     pub theory: Option<&'a TheoryLine>,
@@ -96,7 +96,7 @@ impl Canvases {
                 Hit::Node(lane) => self.lanes.get(lane as usize).copied().map(Hit::Node),
                 message => Some(message),
             },
-            Form::Matrix => self.board(view, frame)?.hit(place).map(Hit::Node),
+            Form::Matrix => self.matrix_scene(view, frame)?.hit(place).map(Hit::Node),
             Form::Table => None,
         }
     }
@@ -104,7 +104,7 @@ impl Canvases {
     /// Repaints the canvases that changed.
     pub fn paint(&mut self, view: &Viewer, frame: &Frame, paint_options: &PaintOptions<'_>) {
         self.lay_out(view, frame, paint_options);
-        let PaintOptions { shown_us, revision, is_dark, still, .. } = *paint_options;
+        let PaintOptions { shown_us, revision, is_dark, reduced_motion, .. } = *paint_options;
         if renew(&mut self.backdrop_of, (frame.groups.clone(), frame.paths.clone(), is_dark)) {
             let mut layers = self.figure.layers();
             if view.display.view_kind.has_positions() {
@@ -114,14 +114,25 @@ impl Canvases {
         }
         if renew(
             &mut self.front_of,
-            (frame.run, shown_us, revision, view.selection.node, view.display.beliefs, is_dark, still),
+            (
+                frame.run,
+                shown_us,
+                revision,
+                view.selection.node,
+                view.display.beliefs,
+                is_dark,
+                reduced_motion,
+            ),
         ) {
             let [between, top] = match view.display.view_kind.form() {
                 Form::Positions => self.scene(view, frame, paint_options).layers(&self.figure),
                 Form::Lanes => [Vec::new(), self.diagram(view, frame, paint_options).layers()],
-                Form::Matrix => {
-                    [Vec::new(), self.board(view, frame).map(|board| board.layers()).unwrap_or_default()]
-                }
+                Form::Matrix => [
+                    Vec::new(),
+                    self.matrix_scene(view, frame)
+                        .map(|matrix_scene| matrix_scene.layers())
+                        .unwrap_or_default(),
+                ],
                 Form::Table => Default::default(),
             };
             self.painters[1].paint(between, is_dark);
@@ -158,7 +169,7 @@ impl Canvases {
             &self.figure.layout,
             frame,
             beliefs(view),
-            paint_options.still,
+            paint_options.reduced_motion,
             paint_options.shown_us,
         );
         scene.selected = view.selection.node;
@@ -172,7 +183,7 @@ impl Canvases {
         scene
     }
 
-    fn board<'a>(&'a self, view: &'a Viewer, frame: &'a Frame) -> Option<MatrixScene<'a>> {
+    fn matrix_scene<'a>(&'a self, view: &'a Viewer, frame: &'a Frame) -> Option<MatrixScene<'a>> {
         let (matrix, writes): (&Matrix, _) = match &view.latest.view_data {
             ViewData::Beliefs(matrix) => (matrix, None),
             ViewData::Writes(matrix) => (matrix, Some(view.latest.writes.as_slice())),

@@ -105,7 +105,7 @@ impl<'a> Chart<'a> {
             |points: &[(u64, f32)]| value_at(points, at_us.checked_sub(self.since_us?)?).map(percent);
         lines.extend(self.theory.and_then(since_write).map(|part| format!("Theory: {part}")));
         if let Some([Some(low), _, Some(high)]) =
-            self.band.map(|band| band.percentiles().map(|it| since_write(&it)))
+            self.band.map(|band| band.percentiles().map(|curve| since_write(&curve)))
         {
             lines.push(format!("Other seeds: {low} to {high}"));
         }

@@ -106,7 +106,10 @@ fn phases(
         phases.insert(after, (learned_us, Phase::Fresh));
         // The node still has the highlighted write, so any restart since it received the write must have kept
         // its data. Mark the periods after those restarts as having the write too.
-        phases[after..].iter_mut().filter(|(_, it)| *it == Phase::Up).for_each(|(_, it)| *it = Phase::Fresh);
+        phases[after..]
+            .iter_mut()
+            .filter(|(_, phase)| *phase == Phase::Up)
+            .for_each(|(_, phase)| *phase = Phase::Fresh);
     }
     phases
 }

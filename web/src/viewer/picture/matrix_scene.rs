@@ -37,8 +37,8 @@ const WRITE_CELL_WIDE: f32 = 74.0;
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Cells {
     left: f32,
-    wide: f32,
-    high: f32,
+    cell_width: f32,
+    cell_height: f32,
     rows: u32,
     columns: u32,
     /// The number of rows in each block. If the write matrix is too tall, its rows wrap into blocks placed
@@ -54,16 +54,24 @@ impl MatrixScene<'_> {
         let (width, height) = self.size;
         let (room_wide, room_high) = (width - LEFT - EDGE, height - TOP - FOOT);
         if self.writes.is_some() {
-            let high = (room_high / rows.max(1) as f32).clamp(12.0, CELL_MAX);
-            let rows_per_block = ((room_high / high) as u32).clamp(1, rows.max(1));
+            let cell_height = (room_high / rows.max(1) as f32).clamp(12.0, CELL_MAX);
+            let rows_per_block = ((room_high / cell_height) as u32).clamp(1, rows.max(1));
             let blocks = rows.div_ceil(rows_per_block).max(1);
             let block_wide = (width - EDGE) / blocks as f32;
-            let wide = ((block_wide - LEFT) / columns as f32).clamp(3.0, WRITE_CELL_WIDE);
-            return Cells { left: LEFT, wide, high, rows, columns, rows_per_block, block_wide };
+            let cell_width = ((block_wide - LEFT) / columns as f32).clamp(3.0, WRITE_CELL_WIDE);
+            return Cells { left: LEFT, cell_width, cell_height, rows, columns, rows_per_block, block_wide };
         }
         let side = (room_wide / columns as f32).min(room_high / rows.max(1) as f32).clamp(1.0, CELL_MAX);
         let left = LEFT + ((room_wide - side * columns as f32) / 2.0).max(0.0);
-        Cells { left, wide: side, high: side, rows, columns, rows_per_block: rows.max(1), block_wide: width }
+        Cells {
+            left,
+            cell_width: side,
+            cell_height: side,
+            rows,
+            columns,
+            rows_per_block: rows.max(1),
+            block_wide: width,
+        }
     }
 
     /// Returns the node whose row contains `point`.
@@ -72,7 +80,7 @@ impl MatrixScene<'_> {
         if point.y < TOP {
             return None;
         }
-        let row = ((point.y - TOP) / cells.high) as u32;
+        let row = ((point.y - TOP) / cells.cell_height) as u32;
         let block = (point.x / cells.block_wide) as u32;
         let row = Some(row).filter(|row| *row < cells.rows_per_block)? + block * cells.rows_per_block;
         (row < cells.rows).then_some(self.matrix.first + row)
@@ -83,12 +91,12 @@ impl MatrixScene<'_> {
         let cells = self.cells();
         let mut layers = vec![self.names(&cells), self.headings(&cells)];
         layers.extend(self.actual_states(&cells));
-        layers.extend(self.known(&cells));
+        layers.extend(self.cell_layers(&cells));
         if let Some(row) = self.selected.and_then(|node| node.checked_sub(self.matrix.first))
             && row < cells.rows
         {
             let from = cells.corner(row, 0);
-            let to = Point::new(from.x + cells.wide * cells.columns as f32, from.y + cells.high);
+            let to = Point::new(from.x + cells.cell_width * cells.columns as f32, from.y + cells.cell_height);
             let from = Point::new(from.x - 2.0, from.y);
             layers.push(layer(Color::Focus, 1.0, Ink::Stroke(1.5), Shapes::Boxes(vec![(from, to)])));
         }
@@ -101,18 +109,18 @@ impl MatrixScene<'_> {
     }
 
     fn names(&self, cells: &Cells) -> Layer {
-        let every = (12.0 / cells.high).ceil().max(1.0) as usize;
+        let every = (12.0 / cells.cell_height).ceil().max(1.0) as usize;
         let name = |row: u32| {
             let corner = cells.corner(row, 0);
-            (Point::new(corner.x - 8.0, corner.y + cells.high / 2.0), self.name(row))
+            (Point::new(corner.x - 8.0, corner.y + cells.cell_height / 2.0), self.name(row))
         };
         let names = (0..cells.rows).step_by(every).map(name).collect();
         words(Anchor::End, names)
     }
 
     fn headings(&self, cells: &Cells) -> Layer {
-        let wide = if self.writes.is_none() { (widest_px(self.names) + 6.0).max(26.0) } else { 26.0 };
-        let every = (wide / cells.wide).ceil().max(1.0) as usize;
+        let cell_width = if self.writes.is_none() { (widest_px(self.names) + 6.0).max(26.0) } else { 26.0 };
+        let every = (cell_width / cells.cell_width).ceil().max(1.0) as usize;
         let blocks = cells.rows.div_ceil(cells.rows_per_block.max(1));
         let mut labels = Vec::new();
         for block in 0..blocks {
@@ -120,7 +128,7 @@ impl MatrixScene<'_> {
                 let center = cells.center(block * cells.rows_per_block, column);
                 let text = match self.writes.map(|writes| writes.get(column as usize)) {
                     None => self.name(column),
-                    Some(Some(write)) if cells.wide >= 56.0 => {
+                    Some(Some(write)) if cells.cell_width >= 56.0 => {
                         labels.push((Point::new(center.x, TOP - 7.0), seconds(write.at_us)));
                         short(&write.key)
                     }
@@ -146,11 +154,11 @@ impl MatrixScene<'_> {
             Some(Node { state, write: WriteState::Lacks, ..node })
         };
         let as_they_are: Vec<Node> = (0..cells.columns).filter_map(node).collect();
-        nodes(&as_they_are, (cells.wide * 0.3).clamp(0.8, 4.0))
+        nodes(&as_they_are, (cells.cell_width * 0.3).clamp(0.8, 4.0))
     }
 
-    fn known(&self, cells: &Cells) -> Vec<Layer> {
-        let size = cells.wide.min(cells.high);
+    fn cell_layers(&self, cells: &Cells) -> Vec<Layer> {
+        let size = cells.cell_width.min(cells.cell_height);
         let radius = (size * 0.34).clamp(0.6, 8.0);
         let (mut known_of, mut wrong) = (Vec::new(), Vec::new());
         for (index, known) in (0..).zip(&self.matrix.cells) {
@@ -180,13 +188,13 @@ impl MatrixScene<'_> {
 impl Cells {
     fn corner(&self, row: u32, column: u32) -> Point {
         let (block, line) = (row / self.rows_per_block, row % self.rows_per_block);
-        let x = self.left + block as f32 * self.block_wide + column as f32 * self.wide;
-        Point::new(x, TOP + line as f32 * self.high)
+        let x = self.left + block as f32 * self.block_wide + column as f32 * self.cell_width;
+        Point::new(x, TOP + line as f32 * self.cell_height)
     }
 
     fn center(&self, row: u32, column: u32) -> Point {
         let corner = self.corner(row, column);
-        Point::new(corner.x + self.wide / 2.0, corner.y + self.high / 2.0)
+        Point::new(corner.x + self.cell_width / 2.0, corner.y + self.cell_height / 2.0)
     }
 }
 
@@ -212,7 +220,7 @@ mod tests {
     const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
     const DOWN: Mark = Mark { state: NodeState::Down, write: WriteState::Lacks };
 
-    fn board<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
+    fn matrix_scene<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
         MatrixScene { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }
     }
 
@@ -221,7 +229,7 @@ mod tests {
         let alive = MatrixCell::Status(Status::Alive);
         let cells = vec![alive, alive, MatrixCell::NotRunning, MatrixCell::NotRunning];
         let matrix = Matrix { first: 0, columns: 2, cells };
-        let layers = board(&matrix, &[UP, DOWN]).layers();
+        let layers = matrix_scene(&matrix, &[UP, DOWN]).layers();
         let boxes: Vec<_> = layers.iter().filter(|layer| matches!(layer.shapes, Shapes::Boxes(_))).collect();
         assert_eq!(boxes.len(), 2, "the selected row and one incorrect status");
         assert!(boxes.iter().any(|layer| layer.color == Color::Suspect));
@@ -235,26 +243,26 @@ mod tests {
         for rows in [3_u32, 100] {
             let matrix =
                 Matrix { first: 50, columns: rows, cells: vec![MatrixCell::No; (rows * rows) as usize] };
-            let board = board(&matrix, &[]);
-            let cells = board.cells();
+            let matrix_scene = matrix_scene(&matrix, &[]);
+            let cells = matrix_scene.cells();
             for row in [0, 1, rows - 1] {
-                assert_eq!(board.hit(cells.center(row, rows - 1)), Some(50 + row));
+                assert_eq!(matrix_scene.hit(cells.center(row, rows - 1)), Some(50 + row));
             }
-            assert_eq!(board.hit(Point::new(60.0, 3.0)), None);
+            assert_eq!(matrix_scene.hit(Point::new(60.0, 3.0)), None);
         }
     }
 
     #[test]
     fn write_rows_wrap_into_blocks_that_fit() {
         let matrix = Matrix { first: 0, columns: 8, cells: vec![MatrixCell::Yes; 800] };
-        let board = MatrixScene { writes: Some(&[]), ..board(&matrix, &[]) };
-        let cells = board.cells();
+        let matrix_scene = MatrixScene { writes: Some(&[]), ..matrix_scene(&matrix, &[]) };
+        let cells = matrix_scene.cells();
         for row in 0..100 {
             let place = cells.center(row, 7);
             assert!(place.x < 600.0 && place.y < 400.0, "{row}: {place:?}");
-            assert_eq!(board.hit(place), Some(row));
+            assert_eq!(matrix_scene.hit(place), Some(row));
         }
-        assert!(board.layers().iter().all(|layer| layer.color != Color::Suspect));
+        assert!(matrix_scene.layers().iter().all(|layer| layer.color != Color::Suspect));
     }
 
     #[test]

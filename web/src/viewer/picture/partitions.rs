@@ -38,7 +38,7 @@ fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
 
 /// Circles each node that a network partition has separated from the first group of nodes. This is used in
 /// layouts that do not draw the nodes of a group next to each other.
-fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
+fn partition_layers(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     let places = |part: u8| {
         let of_part = layout.nodes.iter().zip(groups).filter(|(_, group)| **group == part);
         of_part.map(|(place, _)| *place).collect::<Vec<Point>>()
@@ -53,7 +53,7 @@ fn parted(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
 /// Draws a line between the groups of nodes that a network partition has formed.
 fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     if layout.shape != Shape::Ring {
-        return parted(layout, groups);
+        return partition_layers(layout, groups);
     }
     let arcs = layout.arcs(groups);
     if arcs.len() < 2 {

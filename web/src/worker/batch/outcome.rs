@@ -49,7 +49,8 @@ impl Progress {
             // The simulator samples its statistics whenever a node receives the write. Find the sample that
             // was taken when the last node received it.
             let samples = self.series.samples();
-            let last = samples.iter().position(|it| it.at_us >= complete_us && it.informed == it.up);
+            let last =
+                samples.iter().position(|sample| sample.at_us >= complete_us && sample.informed == sample.up);
             self.complete = last.map(|last| outcome(&self.frame.spread, &samples[..=last]));
         }
     }

@@ -17,7 +17,7 @@ struct Slot {
     job: Option<Job>,
     progress: Progress,
     /// Whether the worker has yet to respond to its last command.
-    waits: bool,
+    is_busy: bool,
 }
 
 /// A queue of simulation runs. Each plan is run once with each random seed from 1 to `seeds`.
@@ -72,7 +72,7 @@ impl Queue {
         self.slots.resize_with(workers, Slot::default);
         let mut commands = Vec::new();
         for index in 0..workers {
-            if self.slots[index].waits {
+            if self.slots[index].is_busy {
                 continue;
             }
             let command = match self.slots[index].job {
@@ -82,7 +82,7 @@ impl Queue {
                     Request::new(PlaybackCommand::Advance { to_us }, ReportOptions::default())
                 }
                 None => {
-                    let Some(job) = self.draw() else { continue };
+                    let Some(job) = self.next_job() else { continue };
                     self.run += 1;
                     let (scenario, script) = self.plans[job.0].run(job.1);
                     self.slots[index] = Slot { job: Some(job), ..Slot::default() };
@@ -98,7 +98,7 @@ impl Queue {
                     )
                 }
             };
-            self.slots[index].waits = true;
+            self.slots[index].is_busy = true;
             commands.push((index, command));
         }
         commands
@@ -106,7 +106,7 @@ impl Queue {
 
     /// Returns the next simulation run to start, as a plan index and a random seed. Every plan runs with one
     /// seed before any plan starts the next seed, so that all plans have preliminary results early.
-    fn draw(&self) -> Option<Job> {
+    fn next_job(&self) -> Option<Job> {
         let is_done = |(plan, seed): Job| self.outcomes[plan].iter().any(|outcome| outcome.seed == seed);
         let is_new = |job: &Job| !is_done(*job) && !self.slots.iter().any(|slot| slot.job == Some(*job));
         (1..=self.seeds).flat_map(|seed| (0..self.plans.len()).map(move |plan| (plan, seed))).find(is_new)
@@ -119,7 +119,7 @@ impl Queue {
             return false;
         };
         let Some((plan, seed)) = slot.job else { return false };
-        slot.waits = false;
+        slot.is_busy = false;
         slot.progress.take(frame, self.plans[plan].write_us());
         let (now_us, of) = (slot.progress.frame.now_us, &self.plans[plan]);
         let is_over = slot.progress.is_complete() && now_us >= of.script_end_us();

@@ -25,8 +25,10 @@ pub(super) fn cause(
     };
     // A node reads its clock separately for a fact and for its event, so find the nearest fact.
     let at_us = at.as_micros();
-    let facts =
-        facts.iter().find(|facts| Some(&facts.node) == node.as_ref()).map_or(&[][..], |it| &it.facts.records);
+    let facts = facts
+        .iter()
+        .find(|facts| Some(&facts.node) == node.as_ref())
+        .map_or(&[][..], |entry| &entry.facts.records);
     let first = facts.partition_point(|record| record.at.as_micros() + CLOCKS_APART_US < at_us);
     let near = facts[first..]
         .iter()

@@ -58,7 +58,7 @@ impl Roster {
     }
 
     /// Returns the number of nodes that have records.
-    pub(super) fn recorded(&self) -> usize {
+    pub(super) fn recorded_nodes(&self) -> usize {
         self.runs_us.iter().filter(|runs| !runs.is_empty()).count()
     }
 
@@ -84,12 +84,12 @@ pub(super) struct NodeNow {
     /// other.
     pub(super) links: Map<u32, u32>,
     /// For each peer, the time at which the rate limiter last blocked a message to it.
-    pub(super) denied: Map<u32, u64>,
+    pub(super) throttled_us: Map<u32, u64>,
     /// For each key on this node, the last change to its value: the time, the kind of value, and the peer
     /// that sent the change, if any.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
     /// The time and the generation of the node's last restart with an empty store.
-    pub(super) emptied: Option<(u64, u64)>,
+    pub(super) last_reset: Option<(u64, u64)>,
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
@@ -125,9 +125,9 @@ impl Cluster {
             slow_us: 0,
             ahead_us: 0,
             links: Map::new(),
-            denied: Map::new(),
+            throttled_us: Map::new(),
             keys: BTreeMap::new(),
-            emptied: None,
+            last_reset: None,
             knows_all: roster.known && roster.has_records(node),
             beliefs: Map::new(),
             recorded_active: 0,
@@ -165,7 +165,7 @@ impl Cluster {
     }
 
     /// Returns, for each node, how many running nodes are recorded as suspecting it.
-    pub(super) fn suspected(&self) -> Vec<u32> {
+    pub(super) fn suspicion_counts(&self) -> Vec<u32> {
         let mut by = vec![0; self.nodes.len()];
         let up = self.nodes.iter().filter(|node| node.state.is_up());
         for (of, _) in up.flat_map(|node| &node.beliefs).filter(|(_, status)| **status == Status::Suspect) {
@@ -177,8 +177,9 @@ impl Cluster {
     /// Returns an estimate of this state's memory use, as a number of stored items of a few tens of bytes
     /// each.
     pub(super) fn weight(&self) -> usize {
-        let of =
-            |node: &NodeNow| 4 + node.links.len() + node.denied.len() + node.keys.len() + node.beliefs.len();
+        let of = |node: &NodeNow| {
+            4 + node.links.len() + node.throttled_us.len() + node.keys.len() + node.beliefs.len()
+        };
         self.nodes.iter().map(of).sum::<usize>() + self.cuts.len()
     }
 
@@ -199,7 +200,7 @@ impl Cluster {
     }
 
     fn restore_path(&mut self, a: u32, b: u32) {
-        let cut = [(a, b), (b, a)].map(|way| self.cuts.remove(&way));
+        let cut = [(a, b), (b, a)].map(|transfer| self.cuts.remove(&transfer));
         self.paths_cut -= u32::from(cut != [false, false]);
     }
 
@@ -255,7 +256,7 @@ impl Cluster {
                 let again = now.generation > 0 || (self.roster.records_lifecycle && generation.0 > 1);
                 (now.state, now.generation) = (NodeState::Alive, generation.0);
                 if again {
-                    now.emptied = Some((at_us, generation.0));
+                    now.last_reset = Some((at_us, generation.0));
                     self.reset_node(node, false);
                 }
             }
@@ -325,7 +326,7 @@ impl Cluster {
         (now.knows_all, now.rounds, now.throttled) = (false, 0, 0);
         (now.messages, now.bytes) = ([0; 2], [0; 2]);
         now.links.clear();
-        now.denied.clear();
+        now.throttled_us.clear();
         now.beliefs.clear();
         now.recorded_active = 0;
         if !with_data {
@@ -358,7 +359,7 @@ impl Cluster {
             }
             Event::Throttled { to, .. } => {
                 now.throttled += 1;
-                now.denied.extend(self.roster.index(to).map(|to| (to, at_us)));
+                now.throttled_us.extend(self.roster.index(to).map(|to| (to, at_us)));
                 self.totals.throttled += 1;
             }
             Event::LinkUp { peer, .. } => {
@@ -400,7 +401,7 @@ impl Cluster {
         // node is assumed to be paused if the observer `who` suspects it, but it does not suspect `who` in
         // return.
         let misses = |who: u32, of: u32| {
-            self.nodes[who as usize].beliefs.get(&of).is_some_and(|it| *it != Status::Alive)
+            self.nodes[who as usize].beliefs.get(&of).is_some_and(|status| *status != Status::Alive)
         };
         let holds_alive = |other: u32| {
             other != of

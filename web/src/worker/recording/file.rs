@@ -94,11 +94,11 @@ pub struct Read {
     /// The number of unreadable lines.
     pub damaged: u64,
     /// Error messages, with line numbers, for the first few lines of the file that could not be parsed.
-    pub named: Vec<String>,
+    pub line_errors: Vec<String>,
     /// Whether the file ends in the middle of a record.
-    pub breaks_off: bool,
+    pub is_truncated: bool,
     /// The number of trace records that were skipped because the file has more than [`RECORDS_MAX`].
-    pub beyond: u64,
+    pub skipped_records: u64,
 }
 
 /// Parses a trace file. Errors describe the problem and the accepted formats.
@@ -114,8 +114,8 @@ pub fn read(bytes: &[u8]) -> Result<Read, String> {
     if !read.records.is_empty() {
         return Ok(read);
     }
-    Err(match (read.header, read.named.first()) {
-        (_, Some(named)) => format!("The file has no valid records: {named}. {ACCEPTED}"),
+    Err(match (read.header, read.line_errors.first()) {
+        (_, Some(line_errors)) => format!("The file has no valid records: {line_errors}. {ACCEPTED}"),
         (Some(_), None) => "The recording has a header but no records.".to_owned(),
         (None, None) => format!("The file has no records. {ACCEPTED}"),
     })
@@ -134,8 +134,9 @@ impl Read {
             // line. The line is parsed as `str` because a second JSON parser for bytes would enlarge the
             // WebAssembly binary.
             let whole = line.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-            let breaks_off = is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
-            if whole.len() < line.len() && !breaks_off {
+            let is_truncated =
+                is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
+            if whole.len() < line.len() && !is_truncated {
                 self.damage(format!("line {number}: invalid UTF-8"));
             } else if number == 1
                 && let Ok(header) = serde_json::from_str::<TraceHeader>(whole)
@@ -169,7 +170,7 @@ impl Read {
         match serde_json::from_str(line) {
             Ok(record) => self.take(record),
             // The last line is incomplete, possibly because the file is still being written.
-            Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.breaks_off = true,
+            Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.is_truncated = true,
             Err(error) if error.is_syntax() || error.is_eof() => {
                 self.damage(format!("line {number}: invalid JSON at column {}", error.column()));
             }
@@ -185,21 +186,21 @@ impl Read {
     fn list(&mut self, bytes: &[u8]) {
         let mut reader = serde_json::Deserializer::from_slice(bytes);
         if let Err(error) = List(self).deserialize(&mut reader) {
-            self.breaks_off = error.is_eof() && !self.records.is_empty();
-            if !self.breaks_off {
+            self.is_truncated = error.is_eof() && !self.records.is_empty();
+            if !self.is_truncated {
                 self.damage(format!("line {}: {error}", error.line()));
             }
         }
     }
 
     fn take(&mut self, record: TraceRecord) {
-        if self.records.len() < RECORDS_MAX { self.records.push(record) } else { self.beyond += 1 }
+        if self.records.len() < RECORDS_MAX { self.records.push(record) } else { self.skipped_records += 1 }
     }
 
     fn damage(&mut self, what: String) {
         self.damaged += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push(what);
+        if self.line_errors.len() < NAMED_MAX {
+            self.line_errors.push(what);
         }
     }
 }
@@ -252,7 +253,7 @@ mod tests {
     #[test]
     fn json_lines_and_arrays_are_parsed() {
         let lines = read(format!("{HEADER}\n{CRASH}\r\n\n{HEAL}\n").as_bytes()).expect("a valid trace");
-        assert_eq!((lines.records.len(), lines.damaged, lines.breaks_off), (2, 0, false));
+        assert_eq!((lines.records.len(), lines.damaged, lines.is_truncated), (2, 0, false));
         assert!(lines.header.is_some_and(|header| header.known));
         let list = read(format!("[{CRASH},\n {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records, list.header), (lines.records, None));
@@ -268,7 +269,7 @@ mod tests {
         assert_eq!((serde_json::from_str(header).ok(), records.trim()), (plain.header.clone(), CRASH));
         assert_eq!(read(text.as_bytes()), Ok(Read { facts, ..plain }));
         let damaged = read(text.replace(":7}", ":-7}").as_bytes()).expect("the records are valid");
-        assert!(damaged.facts.is_empty() && damaged.named[0].starts_with("line 1: invalid facts"));
+        assert!(damaged.facts.is_empty() && damaged.line_errors[0].starts_with("line 1: invalid facts"));
     }
 
     #[test]
@@ -279,28 +280,28 @@ mod tests {
             .map(|byte| if byte == b'?' { 0xFC } else { byte })
             .collect();
         let read = read(&windows_1252).expect("a valid trace");
-        assert_eq!((read.records.len(), read.named), (1, vec!["line 2: invalid UTF-8".to_owned()]));
+        assert_eq!((read.records.len(), read.line_errors), (1, vec!["line 2: invalid UTF-8".to_owned()]));
     }
 
     #[test]
     fn damaged_lines_are_counted_and_reported() {
         let text = format!("{HEADER}\n{CRASH}\nnonsense\n{{\"at\":1}}\n{HEAL}\n\u{0}\n\u{1}\n{HEAL}");
         let read = read(text.as_bytes()).expect("a valid trace");
-        assert_eq!((read.records.len(), read.damaged, read.named.len()), (3, 4, 3));
+        assert_eq!((read.records.len(), read.damaged, read.line_errors.len()), (3, 4, 3));
         assert!(
-            read.named[0] == "line 3: invalid JSON at column 2"
-                && read.named[1].starts_with("line 4: missing field")
+            read.line_errors[0] == "line 3: invalid JSON at column 2"
+                && read.line_errors[1].starts_with("line 4: missing field")
         );
         let list = super::read(format!("[{CRASH}, {{\"at\":2}}, {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records.len(), list.damaged), (2, 1));
-        assert!(list.named[0].starts_with("record 2: "), "{:?}", list.named);
+        assert!(list.line_errors[0].starts_with("record 2: "), "{:?}", list.line_errors);
     }
 
     #[test]
     fn truncated_file_is_read_up_to_truncation() {
         for text in [format!("{CRASH}\n{}", &HEAL[..20]), format!("[{CRASH},{}", &HEAL[..20])] {
             let read = read(text.as_bytes()).expect("a valid trace");
-            assert_eq!((read.records.len(), read.damaged, read.breaks_off), (1, 0, true), "{text}");
+            assert_eq!((read.records.len(), read.damaged, read.is_truncated), (1, 0, true), "{text}");
         }
     }
 

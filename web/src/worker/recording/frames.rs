@@ -20,14 +20,14 @@ use rumormill_core::store::Kind;
 use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 
 impl Recording {
-    /// Builds a display update for the current playback position, with the data that `look` requests.
-    pub fn frame(&mut self, look: &ReportOptions) -> Frame {
-        let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.course()));
-        let write = self.write(look);
+    /// Builds a display update for the current playback position, with the data that `options` requests.
+    pub fn frame(&mut self, options: &ReportOptions) -> Frame {
+        let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.branch_data()));
+        let write = self.write(options);
         let mut flights: Vec<Flight> = self
             .sent_since(0)
-            .filter(|(_, way)| way.ends_us > self.now_us)
-            .map(|(id, way)| flight(id, way))
+            .filter(|(_, transfer)| transfer.ends_us > self.now_us)
+            .map(|(id, transfer)| flight(id, transfer))
             .collect();
         let unseen = flights.len().saturating_sub(FLIGHTS_MAX);
         flights.drain(..unseen);
@@ -44,58 +44,58 @@ impl Recording {
             paths: self.cluster.paths().take(PATHS_MAX).collect(),
             flights,
             flights_unseen: unseen as u32,
-            landed: self.landed(look),
+            landed: self.landed(options),
             spread: self.spread(),
             end_us: self.end_us(),
             turned_us: self.turned_us.take(),
             course,
             ..Frame::default()
         };
-        if look.text {
-            frame.text = Some(Box::new(self.text(look)));
+        if options.text {
+            frame.text = Some(Box::new(self.text(options)));
         }
         frame
     }
 
     /// Returns the table of all nodes at the current playback position, for export.
     pub fn record(&self) -> Record {
-        let suspected = self.cluster.suspected();
+        let suspected = self.cluster.suspicion_counts();
         let row = |node: u32| self.row(node, &ReportOptions::default(), suspected[node as usize]);
         let rows = (0..self.roster.names.len() as u32).map(row);
         Record { now_us: self.now_us, rows: rows.collect(), ..Record::default() }
     }
 
-    fn course(&self) -> BranchData {
+    fn branch_data(&self) -> BranchData {
         let branch = Branch { name: "recording".into(), end_us: self.end_us(), ..Branch::default() };
         let (samples, done) = (self.samples.clone(), self.operations.clone());
         BranchData { branches: vec![branch], current: 0, samples, done }
     }
 
-    /// Returns the write that the user selected in `look`, or else the latest write.
-    fn write(&self, look: &ReportOptions) -> Option<&TrackedWrite> {
+    /// Returns the write that the user selected in `options`, or else the latest write.
+    fn write(&self, options: &ReportOptions) -> Option<&TrackedWrite> {
         let writes = self.writes();
-        let requested = look.write.and_then(|number| writes.iter().find(|write| write.number == number));
+        let requested = options.write.and_then(|number| writes.iter().find(|write| write.number == number));
         requested.or_else(|| writes.last())
     }
 
     /// Returns the messages that may have been in flight during the `while_us` microseconds before the
     /// playback position.
     fn sent_since(&self, while_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
-        let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.ways.longest_us));
-        self.ways.sent_between(from_us, self.now_us)
+        let from_us = self.now_us.saturating_sub(while_us.saturating_add(self.transfers.longest_us));
+        self.transfers.sent_between(from_us, self.now_us)
     }
 
-    fn landed(&self, look: &ReportOptions) -> Vec<Flight> {
-        let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
+    fn landed(&self, options: &ReportOptions) -> Vec<Flight> {
+        let ViewRequest::Lanes(lanes, window_us) = &options.view else { return Vec::new() };
         let since_us = self.now_us.saturating_sub(*window_us);
-        let is_shown = |way: &Transfer| {
-            (since_us..=self.now_us).contains(&way.ends_us)
-                && lanes.contains(&way.from)
-                && lanes.contains(&way.to)
+        let is_shown = |transfer: &Transfer| {
+            (since_us..=self.now_us).contains(&transfer.ends_us)
+                && lanes.contains(&transfer.from)
+                && lanes.contains(&transfer.to)
         };
         self.sent_since(*window_us)
-            .filter(|(_, way)| is_shown(way))
-            .map(|(id, way)| flight(id, way))
+            .filter(|(_, transfer)| is_shown(transfer))
+            .map(|(id, transfer)| flight(id, transfer))
             .collect()
     }
 
@@ -133,33 +133,33 @@ impl Recording {
         }
     }
 
-    fn text(&mut self, look: &ReportOptions) -> Text {
+    fn text(&mut self, options: &ReportOptions) -> Text {
         let lines = self.take_lines();
         let nodes = self.roster.names.len() as u32;
-        let (first, count) = look.rows.unwrap_or((0, 0));
+        let (first, count) = options.rows.unwrap_or((0, 0));
         let rows = first..first.saturating_add(count).min(nodes);
-        let node = look.node.filter(|node| *node < nodes);
-        let suspected = self.cluster.suspected();
+        let node = options.node.filter(|node| *node < nodes);
+        let suspected = self.cluster.suspicion_counts();
         let suspect = most_suspected(&suspected);
         Text {
             totals: self.cluster.totals,
             lines,
-            node: node.map(|node| Box::new(self.detail(node, look))),
-            rows: rows.map(|node| self.row(node, look, suspected[node as usize])).collect(),
+            node: node.map(|node| Box::new(self.detail(node, options))),
+            rows: rows.map(|node| self.row(node, options, suspected[node as usize])).collect(),
             writes: self.writes().iter().rev().map(|write| line(self, write)).collect(),
-            shown: self.shown(look),
+            shown: self.view_data(options),
             suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
-            message: look.message.and_then(|requested| self.message(requested)).map(Box::new),
+            message: options.message.and_then(|requested| self.message(requested)).map(Box::new),
         }
     }
 
-    fn row(&self, node: u32, look: &ReportOptions, suspected_by: u32) -> Row {
+    fn row(&self, node: u32, options: &ReportOptions, suspected_by: u32) -> Row {
         let now = &self.cluster.nodes[node as usize];
         Row {
             node,
             id: self.roster.names[node as usize].clone(),
             state: now.state,
-            write: self.write(look).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
+            write: self.write(options).map_or(WriteState::Lacks, |write| self.write_state(write, node)),
             suspected_by,
             has_internals: self.is_recorded_now(node),
             keys: now.keys.len() as u32,
@@ -174,11 +174,11 @@ impl Recording {
         (0..self.roster.names.len() as u32).map(move |of| self.cluster.belief(who, of))
     }
 
-    fn shown(&self, look: &ReportOptions) -> ViewData {
-        let write = self.write(look);
+    fn view_data(&self, options: &ReportOptions) -> ViewData {
+        let write = self.write(options);
         let learned = |node: u32| write.and_then(|write| self.receipt(write, node));
         let nodes = 0..self.roster.names.len() as u32;
-        match &look.view {
+        match &options.view {
             ViewRequest::Nothing => ViewData::Nothing,
             ViewRequest::Links | ViewRequest::Propagation => {
                 // The writer is always the root of the propagation tree, even if it has crashed or lost its
@@ -186,7 +186,7 @@ impl Recording {
                 let parent = |node| Some(if write?.node == node { node } else { learned(node)?.from });
                 ViewData::Propagation(nodes.map(parent).collect())
             }
-            ViewRequest::Beliefs(first) => ViewData::Beliefs(self.believed(*first)),
+            ViewRequest::Beliefs(first) => ViewData::Beliefs(self.membership_matrix(*first)),
             ViewRequest::Writes(first) => ViewData::Writes(self.write_matrix(*first)),
             ViewRequest::Lanes(lanes, _) => {
                 ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at_us)).collect())
@@ -204,7 +204,7 @@ impl Recording {
         self.roster.covers(node, self.now_us) && self.cluster.nodes[node as usize].state.is_up()
     }
 
-    fn believed(&self, first: u32) -> Matrix {
+    fn membership_matrix(&self, first: u32) -> Matrix {
         let columns = self.rows(first).len() as u32;
         let mut matrix = Matrix { first, columns, cells: Vec::new() };
         for who in self.rows(first) {
@@ -232,9 +232,9 @@ impl Recording {
         matrix
     }
 
-    fn detail(&self, node: u32, look: &ReportOptions) -> Detail {
+    fn detail(&self, node: u32, options: &ReportOptions) -> Detail {
         let now = &self.cluster.nodes[node as usize];
-        let write = self.write(look);
+        let write = self.write(options);
         let hops = write.map_or(0, |write| self.route(write, node).count() as u32);
         Detail {
             node,
@@ -242,11 +242,13 @@ impl Recording {
             generation: Generation(now.generation),
             state: now.state,
             group: self.cluster.groups.get(node as usize).copied(),
-            trouble: self.trouble(node),
+            trouble: self.node_faults(node),
             learned: write.and_then(|write| self.receipt(write, node)).map(|receipt| (receipt.at_us, hops)),
-            path: write.map(|write| path(self.route(write, node), &self.ways.ways)).unwrap_or_default(),
+            path: write
+                .map(|write| path(self.route(write, node), &self.transfers.transfers))
+                .unwrap_or_default(),
             why: write.and_then(|write| missing_write::why(self, write, node)),
-            inside: self.roster.covers(node, self.now_us).then(|| self.inside(node)),
+            inside: self.roster.covers(node, self.now_us).then(|| self.internals(node)),
             peer_views: self.peer_views(node),
         }
     }
@@ -261,7 +263,7 @@ impl Recording {
 
     /// Returns the faults that were injected on a node. Delays on individual links are omitted, because
     /// recordings do not contain them.
-    fn trouble(&self, node: u32) -> NodeFaults {
+    fn node_faults(&self, node: u32) -> NodeFaults {
         let now = &self.cluster.nodes[node as usize];
         let name = |node: u32| self.roster.names[node as usize].clone();
         NodeFaults {
@@ -274,7 +276,7 @@ impl Recording {
     }
 
     /// Returns the recorded part of a node's internal state.
-    fn inside(&self, node: u32) -> NodeInternals {
+    fn internals(&self, node: u32) -> NodeInternals {
         let now = &self.cluster.nodes[node as usize];
         let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
         let count = |status| beliefs.iter().filter(|belief| **belief == Some(status)).count() as u32;
@@ -318,23 +320,24 @@ impl Recording {
     }
 
     fn message(&self, requested: MessageRef) -> Option<MessageLine> {
-        let sent = &self.ways.ways[..self.ways.ways.partition_point(|way| way.sent_us <= self.now_us)];
+        let sent = &self.transfers.transfers
+            [..self.transfers.transfers.partition_point(|transfer| transfer.sent_us <= self.now_us)];
         let id = match requested {
             MessageRef::Id(id) => id as usize,
             MessageRef::Number(from, number) => {
-                sent.iter().rposition(|way| (way.from, way.number) == (from, number))?
+                sent.iter().rposition(|transfer| (transfer.from, transfer.number) == (from, number))?
             }
         };
-        let way = sent.get(id)?;
+        let transfer = sent.get(id)?;
         Some(MessageLine {
-            flight: flight(id as u64, way),
-            kind: way.kind,
-            cause: way.cause,
-            number: way.number,
-            bytes: way.bytes,
+            flight: flight(id as u64, transfer),
+            kind: transfer.kind,
+            cause: transfer.cause,
+            number: transfer.number,
+            bytes: transfer.bytes,
             carried: Vec::new(),
-            writes: way.writes,
-            fate: way.lost.filter(|_| way.ends_us <= self.now_us),
+            writes: transfer.writes,
+            fate: transfer.lost.filter(|_| transfer.ends_us <= self.now_us),
         })
     }
 }
@@ -350,16 +353,16 @@ fn line(recording: &Recording, write: &TrackedWrite) -> WriteLine {
     }
 }
 
-fn flight(id: u64, way: &Transfer) -> Flight {
-    let travels_us = way.ends_us.saturating_sub(way.sent_us);
+fn flight(id: u64, transfer: &Transfer) -> Flight {
+    let travels_us = transfer.ends_us.saturating_sub(transfer.sent_us);
     Flight {
         // Node indices fit in `u16`, because a recording has at most `NODES_MAX` nodes.
-        from: way.from as u16,
-        to: way.to as u16,
-        sent_us: way.sent_us,
+        from: transfer.from as u16,
+        to: transfer.to as u16,
+        sent_us: transfer.sent_us,
         travels_us: u32::try_from(travels_us).unwrap_or(u32::MAX),
-        payload: way.kind.is_payload(),
-        lost: way.lost.is_some(),
+        payload: transfer.kind.is_payload(),
+        lost: transfer.lost.is_some(),
         id,
     }
 }
@@ -369,14 +372,16 @@ fn flight(id: u64, way: &Transfer) -> Flight {
 const WAYS_BACK_MAX: usize = 20_000;
 
 /// Converts the receipts of a write, last one first, into its hops from the writer.
-fn path(route: impl Iterator<Item = Receipt>, ways: &[Transfer]) -> Vec<Hop> {
+fn path(route: impl Iterator<Item = Receipt>, transfers: &[Transfer]) -> Vec<Hop> {
     let hop = |Receipt { node: to, at_us, from }| {
-        let is_it = |way: &&Transfer| (way.from, way.to, way.ends_us) == (from, to, at_us) && way.writes > 0;
+        let is_it = |transfer: &&Transfer| {
+            (transfer.from, transfer.to, transfer.ends_us) == (from, to, at_us) && transfer.writes > 0
+        };
         // Find the message that delivered the write, searching backwards from the last message sent before
         // the write arrived.
-        let sent = ways.partition_point(|way| way.sent_us <= at_us);
-        let by = ways[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
-        Hop { from, to, at_us, by: by.map(|way| (way.kind, way.cause)) }
+        let sent = transfers.partition_point(|transfer| transfer.sent_us <= at_us);
+        let by = transfers[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
+        Hop { from, to, at_us, by: by.map(|transfer| (transfer.kind, transfer.cause)) }
     };
     let mut path: Vec<Hop> = route.map(hop).collect();
     path.reverse();

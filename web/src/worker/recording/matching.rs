@@ -28,9 +28,9 @@ pub(super) struct Transfer {
 /// The matched messages of a recording, in the order in which they were sent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transfers {
-    pub(super) ways: Vec<Transfer>,
+    pub(super) transfers: Vec<Transfer>,
     /// The number of messages for which only the send, or only the arrival or loss, was recorded.
-    pub(super) halves: u64,
+    pub(super) unmatched: u64,
     /// The longest time that any message was in flight.
     pub(super) longest_us: u64,
 }
@@ -40,9 +40,9 @@ pub(super) struct Transfers {
 type Key = (u32, Option<u32>, u64, MessageKind);
 
 /// Pairs the trace record of each sent message with the record of its arrival or loss.
-pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Transfers {
+pub(super) fn transfers(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u32>) -> Transfers {
     let mut open: BTreeMap<Key, VecDeque<Transfer>> = BTreeMap::new();
-    let mut ways = Transfers::default();
+    let mut transfers = Transfers::default();
     let mut unsent = 0;
     for (at, record) in records.iter().enumerate() {
         let Some(node) = record.node.as_ref().and_then(&index) else { continue };
@@ -50,7 +50,7 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
         let (key, lost) = match &record.event {
             TraceEvent::Node(Event::Sent { to, number, kind, bytes, writes, cause }) => {
                 let to = to.as_ref().and_then(&index);
-                let way = Transfer {
+                let transfer = Transfer {
                     from: node,
                     to: to.unwrap_or(node),
                     sent_us: at_us,
@@ -62,7 +62,7 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
                     writes: *writes,
                     lost: None,
                 };
-                open.entry((node, to, *number, *kind)).or_default().push_back(way);
+                open.entry((node, to, *number, *kind)).or_default().push_back(transfer);
                 continue;
             }
             TraceEvent::Node(Event::Received { from, number, kind, .. }) => {
@@ -83,16 +83,16 @@ pub(super) fn ways(records: &[TraceRecord], index: impl Fn(&NodeId) -> Option<u3
         let sent = keys.iter().find_map(|key| newest(open.get_mut(key)?));
         match sent {
             Some(sent) => {
-                let way = Transfer { to: key.1.unwrap_or(sent.to), ends_us: at_us, lost, ..sent };
-                ways.longest_us = ways.longest_us.max(at_us.saturating_sub(sent.sent_us));
-                ways.ways.push(way);
+                let transfer = Transfer { to: key.1.unwrap_or(sent.to), ends_us: at_us, lost, ..sent };
+                transfers.longest_us = transfers.longest_us.max(at_us.saturating_sub(sent.sent_us));
+                transfers.transfers.push(transfer);
             }
             None => unsent += 1,
         }
     }
-    ways.halves = unsent + open.values().map(|sent| sent.len() as u64).sum::<u64>();
-    sort_by(&mut ways.ways, |a, b| a.sent_us.cmp(&b.sent_us));
-    ways
+    transfers.unmatched = unsent + open.values().map(|sent| sent.len() as u64).sum::<u64>();
+    sort_by(&mut transfers.transfers, |a, b| a.sent_us.cmp(&b.sent_us));
+    transfers
 }
 
 /// Returns `true` if `greeting` records a received handshake on a connection that the receiver dialled. The
@@ -121,9 +121,9 @@ impl Transfers {
     /// Returns the messages sent between `from_us` and `to_us` inclusive, each with its index in the list of
     /// all matched messages.
     pub(super) fn sent_between(&self, from_us: u64, to_us: u64) -> impl Iterator<Item = (u64, &Transfer)> {
-        let first = self.ways.partition_point(|way| way.sent_us < from_us);
-        let ways = self.ways[first..].iter().take_while(move |way| way.sent_us <= to_us);
-        (first as u64..).zip(ways)
+        let first = self.transfers.partition_point(|transfer| transfer.sent_us < from_us);
+        let transfers = self.transfers[first..].iter().take_while(move |transfer| transfer.sent_us <= to_us);
+        (first as u64..).zip(transfers)
     }
 }
 
@@ -153,8 +153,8 @@ mod tests {
     /// Returns the receiver, matched send time and arrival time of each message.
     fn paired(records: &[TraceRecord]) -> Vec<(u32, u64, u64)> {
         let index = |name: &NodeId| ["a", "b", "c"].iter().position(|other| *other == name.as_str());
-        let ways = ways(records, |name| index(name).map(|index| index as u32));
-        ways.ways.iter().map(|way| (way.to, way.sent_us, way.ends_us)).collect()
+        let transfers = transfers(records, |name| index(name).map(|index| index as u32));
+        transfers.transfers.iter().map(|transfer| (transfer.to, transfer.sent_us, transfer.ends_us)).collect()
     }
 
     #[test]

@@ -14,7 +14,7 @@ fn paused_node_does_not_keep_crashed_node_alive() {
         |line: &&str| line.contains(r#""event":{"node""#) && !line.contains(r#""node":"n4","event""#);
     let mut recording = opened(&text.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
     recording.seek(22_000_000);
-    assert!(!recording.frame(&look(ViewRequest::Nothing)).marks[4].state.is_up());
+    assert!(!recording.frame(&options(ViewRequest::Nothing)).marks[4].state.is_up());
 }
 
 #[test]

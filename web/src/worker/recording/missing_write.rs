@@ -70,14 +70,18 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     }
     let had_it =
         |from: u32, at_us: u64| recording.receipt(write, from).is_some_and(|learned| learned.at_us <= at_us);
-    let ways = &recording.ways.ways;
-    let sent = ways.partition_point(|way| way.sent_us <= recording.now_us);
-    let to_it = || {
-        let since = ways.iter().take(sent).rev().take_while(|way| way.sent_us >= write.at_us);
-        since.filter(|way| way.to == node && way.writes > 0 && had_it(way.from, way.sent_us))
+    let transfers = &recording.transfers.transfers;
+    let sent = transfers.partition_point(|transfer| transfer.sent_us <= recording.now_us);
+    let incoming = || {
+        let since = transfers.iter().take(sent).rev().take_while(|transfer| transfer.sent_us >= write.at_us);
+        since.filter(|transfer| {
+            transfer.to == node && transfer.writes > 0 && had_it(transfer.from, transfer.sent_us)
+        })
     };
-    if let Some(way) = to_it().find(|way| way.lost.is_none() && way.ends_us > recording.now_us) {
-        let (kind, from) = (way.kind.as_str(), name(way.from));
+    if let Some(transfer) =
+        incoming().find(|transfer| transfer.lost.is_none() && transfer.ends_us > recording.now_us)
+    {
+        let (kind, from) = (transfer.kind.as_str(), name(transfer.from));
         return (
             Reason::InFlightToNode,
             format!("A {kind} message with writes is in flight to {it} from {from}, which has this write."),
@@ -86,13 +90,15 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     if holders().all(|holder| cluster.blocks(holder, node)) {
         return (Reason::Cut, format!("{it} is partitioned from all nodes that have the write."));
     }
-    let denied = |holder: u32| {
-        let at_us = cluster.nodes[holder as usize].denied.get(&node).copied();
+    let throttled_us = |holder: u32| {
+        let at_us = cluster.nodes[holder as usize].throttled_us.get(&node).copied();
         at_us.filter(|at_us| had_it(holder, *at_us)).map(|at_us| (at_us, holder))
     };
-    let lost = to_it().find_map(|way| Some((way, way.lost.filter(|_| way.ends_us <= recording.now_us)?)));
-    if let Some((at_us, from)) = holders().filter_map(denied).max()
-        && lost.is_none_or(|(way, _)| way.sent_us < at_us)
+    let lost = incoming().find_map(|transfer| {
+        Some((transfer, transfer.lost.filter(|_| transfer.ends_us <= recording.now_us)?))
+    });
+    if let Some((at_us, from)) = holders().filter_map(throttled_us).max()
+        && lost.is_none_or(|(transfer, _)| transfer.sent_us < at_us)
     {
         let from = name(from);
         return (
@@ -103,9 +109,10 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
             ),
         );
     }
-    if let Some((way, fate)) = lost {
+    if let Some((transfer, fate)) = lost {
         let how = lost_how(fate);
-        let (kind, from, at) = (way.kind.as_str(), name(way.from), recording.summary.time(way.ends_us));
+        let (kind, from, at) =
+            (transfer.kind.as_str(), name(transfer.from), recording.summary.time(transfer.ends_us));
         return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
     (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))

@@ -4,7 +4,7 @@ use super::causes::cause;
 use super::cluster::{CLOCKS_APART_US, CUTS_MAX, Cluster, Roster};
 use super::file::{NodeFacts, Read};
 use super::incidents::incidents;
-use super::matching::{Transfers, ways};
+use super::matching::{Transfers, transfers};
 use super::replication::{Coverage, Replication};
 use super::without_facts;
 use crate::protocol::event_text::Line;
@@ -67,7 +67,7 @@ pub struct Recording {
     /// Whether the records are a whole run of the simulator.
     is_complete: bool,
     pub(super) replication: Replication,
-    pub(super) ways: Transfers,
+    pub(super) transfers: Transfers,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
     /// Snapshots for seeking. Each has the number of trace records applied, its estimated size in items, and
@@ -114,15 +114,15 @@ impl Recording {
             return Err(format!("The recording has {nodes} nodes, and the limit is {NODES_MAX}."));
         }
         let roster = Rc::new(roster);
-        let ways = ways(&records, |id| roster.index(id));
+        let transfers = transfers(&records, |id| roster.index(id));
         let mut facts = std::mem::take(&mut read.facts);
         let origin_us = if from_first { first_us } else { 0 };
-        let facts_end_us = facts.iter_mut().map(|it| rebase(it, origin_us)).max().unwrap_or(0);
+        let facts_end_us = facts.iter_mut().map(|entry| rebase(entry, origin_us)).max().unwrap_or(0);
         let is_complete = roster.records_lifecycle
             && read.damaged == 0
             && !records.iter().any(|record| matches!(record.event, TraceEvent::Skipped(_)));
         let replication = if facts.is_empty() {
-            without_facts::replication(&records, &roster, is_complete.then_some(ways.longest_us))
+            without_facts::replication(&records, &roster, is_complete.then_some(transfers.longest_us))
         } else {
             Replication::from_facts(&facts, &roster)
         };
@@ -130,15 +130,23 @@ impl Recording {
             name,
             of: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
             names: roster.names.clone(),
-            own: roster.recorded() as u32,
+            own: roster.recorded_nodes() as u32,
             opens_us: 0,
             records: records.len() as u64,
-            messages: ways.ways.len() as u64,
+            messages: transfers.transfers.len() as u64,
             span_us: records.last().map_or(0, |record| record.at.as_micros()).max(facts_end_us),
             round_us: round_us(&records),
             first_us: from_first.then_some(first_us),
             is_live: !roster.records_lifecycle,
-            gaps: gaps(&read, &records, &roster, &ways, in_order, too_late, from_first.then_some(first_us)),
+            gaps: gaps(
+                &read,
+                &records,
+                &roster,
+                &transfers,
+                in_order,
+                too_late,
+                from_first.then_some(first_us),
+            ),
             incidents: incidents(&records),
             missing: read.missing,
         };
@@ -155,7 +163,7 @@ impl Recording {
             operations,
             roster,
             records,
-            ways,
+            transfers,
             samples: Vec::new(),
             snapshots: vec![(0, cluster.weight(), cluster.clone())],
             snapshots_weight_max: SNAPSHOTS_WEIGHT_MAX,
@@ -228,7 +236,7 @@ impl Recording {
         let Some(to) = self.at.checked_sub(1) else { return };
         self.go_back(to);
         self.now_us = to.checked_sub(1).map_or(0, |last| self.records[last].at.as_micros());
-        self.turn();
+        self.mark_seek();
     }
 
     /// Moves the playback position forwards or backwards to the given time.
@@ -239,7 +247,7 @@ impl Recording {
         }
         self.go_back(self.records.partition_point(|record| record.at.as_micros() <= to_us));
         self.now_us = to_us;
-        self.turn();
+        self.mark_seek();
     }
 
     /// Returns the events that playback has passed since the previous call, for the UI's event list.
@@ -267,7 +275,7 @@ impl Recording {
     /// Arranges for the UI's event list to be corrected after playback has moved backwards. The UI will
     /// discard all events at or after the new playback time. Events at exactly that time that playback has
     /// already passed are then sent to the UI again.
-    fn turn(&mut self) {
+    fn mark_seek(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
         self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
         let sent_records = self.records.partition_point(|record| record.at.as_micros() <= kept_us);
@@ -296,7 +304,7 @@ impl Recording {
             }
             self.apply_next();
             if self.at.is_multiple_of(self.spacing) {
-                self.keep();
+                self.take_snapshot();
             }
         }
         self.now_us = self.end_us();
@@ -315,7 +323,7 @@ impl Recording {
         times.split_off(times.len().saturating_sub(CHANGE_SAMPLES_MAX))
     }
 
-    fn keep(&mut self) {
+    fn take_snapshot(&mut self) {
         self.snapshots.push((self.at, self.cluster.weight(), self.cluster.clone()));
         // Drop every second snapshot until the total size is within the limit. The initial snapshot is always
         // kept.
@@ -359,12 +367,13 @@ fn rebase(NodeFacts { facts, .. }: &mut NodeFacts, origin_us: u64) -> u64 {
 
 fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
     // The time at which each node is first mentioned.
-    let mut named = BTreeMap::new();
+    let mut line_errors = BTreeMap::new();
     let mut newcomers = Vec::new();
     for record in records {
         let at_us = record.at.as_micros();
-        let mut name =
-            |id: &Option<NodeId>| id.as_ref().map_or(at_us, |id| *named.entry(id.clone()).or_insert(at_us));
+        let mut name = |id: &Option<NodeId>| {
+            id.as_ref().map_or(at_us, |id| *line_errors.entry(id.clone()).or_insert(at_us))
+        };
         let observer_us = name(&record.node);
         match &record.event {
             TraceEvent::Lost { to, .. } | TraceEvent::CutOneWay(to) | TraceEvent::Mended(to) => {
@@ -392,7 +401,7 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
             _ => {}
         }
     }
-    let names: Vec<NodeId> = named.into_keys().collect();
+    let names: Vec<NodeId> = line_errors.into_keys().collect();
     let mut runs_us: Vec<Vec<(u64, u64)>> = vec![Vec::new(); names.len()];
     for record in records {
         if let Some(node) = record.node.as_ref().and_then(|node| names.binary_search(node).ok()) {
@@ -425,7 +434,7 @@ fn gaps(
     read: &Read,
     records: &[TraceRecord],
     roster: &Roster,
-    ways: &Transfers,
+    transfers: &Transfers,
     in_order: bool,
     too_late: usize,
     epoch_us: Option<u64>,
@@ -440,16 +449,16 @@ fn gaps(
     }
     if read.damaged > 0 {
         let lines = if read.damaged == 1 { "1 line".to_owned() } else { format!("{} lines", read.damaged) };
-        let named = read.named.join("; ");
-        gaps.push(format!("Skipped {lines} that could not be parsed. First: {named}."));
+        let line_errors = read.line_errors.join("; ");
+        gaps.push(format!("Skipped {lines} that could not be parsed. First: {line_errors}."));
     }
-    if read.breaks_off {
+    if read.is_truncated {
         gaps.push("The file is truncated. Playback ends at the last complete record.".to_owned());
     }
-    if read.beyond > 0 {
+    if read.skipped_records > 0 {
         gaps.push(format!(
             "Skipped {} records beyond the first {}. Trim the file to the part that you need.",
-            read.beyond,
+            read.skipped_records,
             super::file::RECORDS_MAX
         ));
     }
@@ -463,19 +472,19 @@ fn gaps(
     if skipped > 0 {
         gaps.push(format!("{skipped} early events were not retained and are not counted."));
     }
-    let own = roster.recorded();
+    let own = roster.recorded_nodes();
     if own < roster.names.len() {
         gaps.push(format!(
             "{own} of {} nodes were recorded. The state of the others is inferred from their events.",
             roster.names.len()
         ));
     }
-    if ways.ways.is_empty() && ways.halves > 0 {
+    if transfers.transfers.is_empty() && transfers.unmatched > 0 {
         gaps.push(
             "Only one end of each message was recorded, so messages appear in the event list but not in flight."
                 .to_owned(),
         );
-    } else if ways.ways.is_empty() {
+    } else if transfers.transfers.is_empty() {
         gaps.push(format!("No messages were recorded: {TRACED_WHILE}"));
     } else if !roster.records_lifecycle {
         let spans = without_messages(records, epoch_us);

@@ -44,7 +44,7 @@ fn opened(text: &str) -> Recording {
     Recording::open(1, "test.jsonl".into(), text.as_bytes()).expect("a valid trace")
 }
 
-fn look(view: ViewRequest) -> ReportOptions {
+fn options(view: ViewRequest) -> ReportOptions {
     ReportOptions { text: true, node: Some(1), rows: Some((0, 100)), view, ..ReportOptions::default() }
 }
 
@@ -56,13 +56,13 @@ fn write_path_keeps_hop_of_node_that_received_it_again() {
     let way_to = |scenario: &Scenario, node| {
         let mut recording = opened(&traced(scenario).0);
         recording.seek(11_000_000);
-        let text = recording.frame(&ReportOptions { node: Some(node), ..look(ViewRequest::Nothing) }).text;
+        let text = recording.frame(&ReportOptions { node: Some(node), ..options(ViewRequest::Nothing) }).text;
         text.and_then(|text| text.node).expect("the item exists").path
     };
     let far = traced(&scenario)
         .1
         .latest()
-        .and_then(|watch| watch.iter().position(|it| it.is_some_and(|it| it.hops == 2)));
+        .and_then(|watch| watch.iter().position(|receipt| receipt.is_some_and(|receipt| receipt.hops == 2)));
     let far = far.expect("some node is more than one hop from the writer") as u32;
     let path = way_to(&scenario, far);
     let last = path.last().expect("the path is not empty");
@@ -94,7 +94,7 @@ fn missing_write_is_explained_from_records() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let why = |recording: &mut Recording, node: u32| {
-        let frame = recording.frame(&ReportOptions { node: Some(node), ..look(ViewRequest::Nothing) });
+        let frame = recording.frame(&ReportOptions { node: Some(node), ..options(ViewRequest::Nothing) });
         frame.text.and_then(|text| text.node).and_then(|detail| detail.why)
     };
     recording.seek(11_000_000);
@@ -124,7 +124,7 @@ fn lost_and_throttled_sends_are_distinguished() {
     let why = |records: &[&str]| {
         let mut recording = opened(&[&[header][..], records].concat().join("\n"));
         recording.seek(u64::MAX);
-        let frame = recording.frame(&look(ViewRequest::Nothing));
+        let frame = recording.frame(&options(ViewRequest::Nothing));
         frame
             .text
             .and_then(|text| text.node)
@@ -143,7 +143,7 @@ fn final_state_matches_simulator() {
     assert_eq!(recording.summary().gaps, Vec::<String>::new());
     assert_eq!((recording.summary().own, recording.summary().names.len()), (10, 10));
     recording.seek(12_000_000);
-    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
+    let frame = recording.frame(&options(ViewRequest::Beliefs(0)));
     for (view, mark) in sim.iter().zip(&frame.marks) {
         assert_eq!(
             (mark.state.is_up(), mark.write),
@@ -201,15 +201,15 @@ fn cut_paths_and_node_faults_match_lab() {
     let (text, _) = traced(&scenario);
     let mut recording = opened(&text);
     recording.seek(1_000_000);
-    let look = ReportOptions { node: Some(3), ..look(ViewRequest::Nothing) };
-    let frame = recording.frame(&look);
+    let options = ReportOptions { node: Some(3), ..options(ViewRequest::Nothing) };
+    let frame = recording.frame(&options);
     assert_eq!(frame.paths, [Path { from: 0, to: 3, state: PathState::CutOneWay }]);
     assert_eq!((frame.spread.cut, frame.spread.paths_cut), (false, 1));
     let facts = frame.text.expect("the data was requested").node.expect("node 3 exists").trouble.facts();
     let [(_, slow), (_, clock), (_, cut)] = facts.as_slice() else { panic!("{facts:?}") };
     assert_eq!([slow, clock, cut], ["0.500 s", "60.000 s, ahead", "from n0"]);
     recording.seek(2_500_000);
-    assert!(!recording.frame(&look).spread.has_cuts() && recording.frame(&look).paths.is_empty());
+    assert!(!recording.frame(&options).spread.has_cuts() && recording.frame(&options).paths.is_empty());
 }
 
 #[test]
@@ -275,25 +275,32 @@ fn partition_and_heal_produce_no_phantom_messages() {
         for ms in (0..100).chain(900..1_200).chain(1_990..2_100).chain(4_990..7_900) {
             let now_us = ms * 1_000;
             sim.run_until(Instant::from_micros(now_us), u32::MAX);
-            let is_in_transit = |way: &&Transfer| way.sent_us <= now_us && way.ends_us > now_us;
-            let (greetings, here): (Vec<&Transfer>, Vec<&Transfer>) =
-                recording.ways.ways.iter().filter(is_in_transit).partition(|way| is_greeting(way.kind));
+            let is_in_transit =
+                |transfer: &&Transfer| transfer.sent_us <= now_us && transfer.ends_us > now_us;
+            let (greetings, here): (Vec<&Transfer>, Vec<&Transfer>) = recording
+                .transfers
+                .transfers
+                .iter()
+                .filter(is_in_transit)
+                .partition(|transfer| is_greeting(transfer.kind));
             let (mut greetings_there, there): (Vec<_>, Vec<_>) =
                 sim.in_flight().partition(|flight| is_greeting(flight.kind));
-            let here: BTreeSet<_> =
-                here.iter().map(|way| (way.from, way.to, way.sent_us, way.number)).collect();
+            let here: BTreeSet<_> = here
+                .iter()
+                .map(|transfer| (transfer.from, transfer.to, transfer.sent_us, transfer.number))
+                .collect();
             let there: BTreeSet<_> = there
                 .iter()
                 .map(|flight| (flight.from, flight.to, flight.sent_at.as_micros(), flight.number))
                 .collect();
             assert_eq!(here, there, "seed {seed} at {ms} ms");
             (held, all) = (held + greetings.len(), all + greetings_there.len());
-            for way in greetings {
+            for transfer in greetings {
                 let at = greetings_there.iter().position(|flight| {
-                    (flight.from, flight.to) == (way.from, way.to)
-                        && flight.sent_at.as_micros() <= way.sent_us
+                    (flight.from, flight.to) == (transfer.from, transfer.to)
+                        && flight.sent_at.as_micros() <= transfer.sent_us
                 });
-                let at = at.unwrap_or_else(|| panic!("seed {seed} at {ms} ms: {way:?}"));
+                let at = at.unwrap_or_else(|| panic!("seed {seed} at {ms} ms: {transfer:?}"));
                 greetings_there.remove(at);
             }
         }
@@ -321,7 +328,7 @@ fn state_is_independent_of_seek_order() {
         around.step_back();
         around.seek(to_us);
         let view =
-            || ReportOptions { node: Some(3), ..look(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
+            || ReportOptions { node: Some(3), ..options(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
         let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
         (one.turned_us, other.turned_us) = (None, None);
         // The two recordings reached this playback position by different sequences of seeks, so they return
@@ -339,7 +346,7 @@ fn seeking_back_discards_and_resends_events() {
     let (text, _) = traced(&eventful());
     let mut recording = opened(&text);
     let summary = |recording: &mut Recording| {
-        let frame = recording.frame(&look(ViewRequest::Nothing));
+        let frame = recording.frame(&options(ViewRequest::Nothing));
         let lines = frame.text.expect("the data was requested").lines;
         (frame.turned_us, lines.len(), lines.last().map(|line| line.at_us))
     };
@@ -373,10 +380,10 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
         assert!(gaps.contains(part), "{part}: {gaps}");
     }
     recording.seek(350_000);
-    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
+    let frame = recording.frame(&options(ViewRequest::Beliefs(0)));
     assert_eq!((frame.spread.informed, frame.spread.up), (1, 2));
     recording.seek(400_000);
-    let frame = recording.frame(&look(ViewRequest::Beliefs(0)));
+    let frame = recording.frame(&options(ViewRequest::Beliefs(0)));
     assert_eq!(frame.marks[0].state, NodeState::Down, "the state comes from the recorded node's view");
     let ViewData::Beliefs(matrix) = frame.text.expect("the data was requested").shown else {
         panic!("the data was requested")
@@ -441,7 +448,7 @@ fn intervals_without_messages_are_reported() {
 }
 
 /// Returns the node names as a JSON array.
-fn named(nodes: std::ops::Range<u32>) -> String {
+fn line_errors(nodes: std::ops::Range<u32>) -> String {
     format!("[{}]", nodes.map(|node| format!("\"n{node:05}\"")).collect::<Vec<_>>().join(","))
 }
 
@@ -468,7 +475,7 @@ fn out_of_range_times_are_skipped_and_reported() {
 fn cuts_beyond_limit_are_dropped_and_reported() {
     let mut text = String::new();
     for node in 0..130 {
-        let others = named(0..5_000);
+        let others = line_errors(0..5_000);
         text.push_str(&format!("{{\"at\":{node},\"node\":\"n{node:05}\",\"event\":{{\"cut\":{others}}}}}\n"));
     }
     let mut recording = opened(&text);
@@ -493,7 +500,7 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
     let all = recording.snapshots.len();
     recording.snapshots_weight_max = 200_000;
     recording.seek(99_999);
-    recording.keep();
+    recording.take_snapshot();
     let weight: usize = recording.snapshots.iter().map(|(_, weight, _)| weight).sum();
     assert!(
         recording.snapshots.len() < all && weight <= 200_000,

@@ -66,7 +66,7 @@ pub(super) struct Replication {
 impl Replication {
     /// Reads the writes from the nodes' facts.
     pub(super) fn from_facts(facts: &[NodeFacts], roster: &Roster) -> Self {
-        let facts = || facts.iter().filter_map(|it| Some((roster.index(&it.node)?, &it.facts)));
+        let facts = || facts.iter().filter_map(|entry| Some((roster.index(&entry.node)?, &entry.facts)));
         let mut writes: BTreeMap<(&Writer, u32), TrackedWrite> = BTreeMap::new();
         for (node, list) in facts() {
             for record in &list.records {

@@ -93,10 +93,11 @@ fn expiry_after_crash_of_writer_is_not_a_write() {
     let mut recording = expired_session().open();
     assert_eq!(recording.summary().opens_us, 3_000_000);
     recording.seek(u64::MAX);
-    let frame = recording.frame(&look(ViewRequest::Nothing));
+    let frame = recording.frame(&options(ViewRequest::Nothing));
     assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.complete_us), (2, 2, None));
     let text = frame.text.expect("the data was requested");
-    let writes: Vec<_> = text.writes.iter().map(|it| (it.key.as_str(), it.node, it.is_recorded)).collect();
+    let writes: Vec<_> =
+        text.writes.iter().map(|write| (write.key.as_str(), write.node, write.is_recorded)).collect();
     assert_eq!(writes, [("session/42", 0, false)]);
     assert!(
         text.lines.iter().any(|line| line.text == "b: the TTL of “session/42” expired"),
@@ -116,7 +117,7 @@ fn real_nodes_without_facts_have_unknown_replication() {
     recording.seek(8_000_000);
     assert!(recording.writes().is_empty(), "no change is attributed to a write");
     assert_eq!(states(&mut recording, 10_000, 1), [Lacks, Has, Unknown]);
-    let lines = recording.frame(&look(ViewRequest::Nothing)).text.expect("the data was requested").lines;
+    let lines = recording.frame(&options(ViewRequest::Nothing)).text.expect("the data was requested").lines;
     for expected in ["b changed “session/42” (cause not recorded)", "b wrote “session/42”"] {
         assert!(lines.iter().any(|line| line.text == expected), "{lines:?}");
     }

@@ -139,8 +139,8 @@ impl Run<'_> {
                 && write
                     .receipts
                     .iter()
-                    .rfind(|it| it.node == receipt.from)
-                    .is_some_and(|it| it.at_us < sent_us)
+                    .rfind(|earlier| earlier.node == receipt.from)
+                    .is_some_and(|earlier| earlier.at_us < sent_us)
             {
                 excluded |= context << age;
             }

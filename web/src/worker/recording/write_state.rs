@@ -18,8 +18,9 @@ impl Recording {
     pub(super) fn receipt(&self, write: &TrackedWrite, node: u32) -> Option<Receipt> {
         let own = Receipt { node, at_us: write.at_us, from: node };
         // A real node's facts all belong to its last run, so only a simulated node can lose a receipt.
-        let emptied = self.cluster.nodes[node as usize].emptied.filter(|_| self.roster.records_lifecycle);
-        let is_kept = |receipt: &Receipt| match emptied {
+        let last_reset =
+            self.cluster.nodes[node as usize].last_reset.filter(|_| self.roster.records_lifecycle);
+        let is_kept = |receipt: &Receipt| match last_reset {
             Some((_, generation)) if receipt.from == node => write.generation >= generation,
             Some((at_us, _)) => receipt.at_us > at_us,
             None => true,

@@ -32,16 +32,16 @@ pub(crate) const FLIGHTS_MAX: usize = 4_000;
 pub(crate) const STATUSES: [Status; 6] =
     [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
-/// Builds a `Frame` of the cluster's current state, with the optional data that `look` requests.
-pub(super) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
+/// Builds a `Frame` of the cluster's current state, with the optional data that `options` requests.
+pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
     let pending = std::mem::take(&mut timeline.pending);
-    let course = (pending.branches || pending.series).then(|| Box::new(course(timeline)));
+    let course = (pending.branches || pending.series).then(|| Box::new(branch_data(timeline)));
     // If `course` is present, it contains all chart samples and operations of the current history, including
     // the new ones. Do not send those a second time.
     let (samples, done) = if course.is_some() { Default::default() } else { (pending.samples, pending.done) };
     let run = &timeline.run;
     let sim = &run.sim;
-    let watch = view_data::watch(sim, look);
+    let watch = view_data::watch(sim, options);
     let cut = blocked_paths(sim);
     let in_transit = sim.in_flight().count();
     let flights = sim
@@ -60,7 +60,7 @@ pub(super) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
         paths: paths(sim, &cut),
         flights,
         flights_unseen: in_transit.saturating_sub(FLIGHTS_MAX) as u32,
-        landed: view_data::landed(sim, look),
+        landed: view_data::landed(sim, options),
         landed_from_us: run.landed_from_us(),
         spread: spread(run, cut.len() as u32),
         samples,
@@ -71,13 +71,13 @@ pub(super) fn frame(timeline: &mut Timeline, look: &ReportOptions) -> Frame {
         course,
         text: None,
     };
-    if look.text {
-        frame.text = Some(Box::new(text(timeline, look)));
+    if options.text {
+        frame.text = Some(Box::new(text(timeline, options)));
     }
     frame
 }
 
-fn course(timeline: &Timeline) -> BranchData {
+fn branch_data(timeline: &Timeline) -> BranchData {
     let series = timeline.series();
     BranchData {
         branches: timeline.branches(),
@@ -87,16 +87,16 @@ fn course(timeline: &Timeline) -> BranchData {
     }
 }
 
-fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
+fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
     let records = timeline.take_records();
     timeline.run.loss_log.note(&timeline.run.sim, &records);
     let run = &timeline.run;
     let sim = &run.sim;
-    let watch = view_data::watch(sim, look);
+    let watch = view_data::watch(sim, options);
     let totals = sim.totals();
-    let node = look.node.filter(|node| *node < sim.nodes());
-    let (first, count) = look.rows.unwrap_or((0, 0));
-    let suspected = suspected(sim);
+    let node = options.node.filter(|node| *node < sim.nodes());
+    let (first, count) = options.rows.unwrap_or((0, 0));
+    let suspected = suspicion_counts(sim);
     Text {
         totals: Totals {
             messages: totals.messages,
@@ -111,8 +111,8 @@ fn text(timeline: &mut Timeline, look: &ReportOptions) -> Text {
         node: node.map(|node| Box::new(detail(run, &sim.node(node), watch))),
         lines: lines(&records, &|index| request_of(&records, index)),
         writes: view_data::writes(sim),
-        shown: view_data::shown(sim, look),
-        message: look.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
+        shown: view_data::view_data(sim, options),
+        message: options.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
     }
 }
 
@@ -172,7 +172,7 @@ fn blocked_paths(sim: &Sim) -> Vec<Path> {
     cut_paths(ways.iter().copied(), |from, to| ways.contains(&(from, to))).collect()
 }
 
-fn trouble(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
+fn node_faults(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
     let name = |node: u32| sim.node(node).id.clone();
     let other = |(a, b, _): (u32, u32, Latency)| match view.index {
         index if index == a => Some(b),
@@ -217,7 +217,7 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
 /// Returns `count` rows of the node table, starting at node `first`. Each row shows whether the node has the
 /// latest write.
 pub(super) fn rows(run: &Run, first: u32, count: u32) -> Vec<Row> {
-    rows_of(run, run.sim.latest(), first, count, &suspected(&run.sim))
+    rows_of(run, run.sim.latest(), first, count, &suspicion_counts(&run.sim))
 }
 
 fn rows_of(run: &Run, watch: Option<&Watch>, first: u32, count: u32, suspected: &[u32]) -> Vec<Row> {
@@ -227,7 +227,7 @@ fn rows_of(run: &Run, watch: Option<&Watch>, first: u32, count: u32, suspected: 
 
 /// Returns, for each node, how many running nodes suspect it of having failed. This is cheap to compute,
 /// because most nodes usually suspect no peer.
-fn suspected(sim: &Sim) -> Vec<u32> {
+fn suspicion_counts(sim: &Sim) -> Vec<u32> {
     let mut by = vec![0; sim.nodes() as usize];
     let engines = sim.iter().filter_map(|view| view.engine);
     for node in engines.flat_map(Engine::suspects).filter_map(|id| sim.index_of(id)) {
@@ -269,16 +269,16 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         generation: view.generation,
         state: state(run, view),
         group: run.groups.get(view.index as usize).copied(),
-        trouble: trouble(&run.sim, view),
+        trouble: node_faults(&run.sim, view),
         learned: learned.map(|learned| (learned.at.as_micros(), learned.hops)),
         path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
         why: watch.and_then(|watch| missing_write::why(&run.sim, &run.loss_log, watch, view.index)),
-        inside: view.engine.map(|engine| inside(&run.sim, engine, view.clock)),
+        inside: view.engine.map(|engine| internals(&run.sim, engine, view.clock)),
         peer_views: diagnostics::peer_views(&run.sim, view),
     }
 }
 
-fn inside(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
+fn internals(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
     let (sent, received) = (engine.stats().sent_total(), engine.stats().received_total());
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u32;
     let store = engine.state();

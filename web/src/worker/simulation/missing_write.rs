@@ -100,7 +100,8 @@ impl<'a> Case<'a> {
     /// Returns the running nodes that have the write or may be about to receive it.
     fn sources(&self) -> impl Iterator<Item = u32> {
         let is_news = |flight: &InFlight| !self.has(flight.to) && self.engine(flight.to).is_some();
-        let flights = self.sim.in_flight().filter(move |flight| is_news(flight) && self.brings(flight));
+        let flights =
+            self.sim.in_flight().filter(move |flight| is_news(flight) && self.carries_write(flight));
         // A paused or slow node may have the write in its queue of unhandled messages.
         let waiting = self.sim.iter().filter(|view| view.up && (view.paused || !view.delay.is_zero()));
         self.holders().chain(flights.map(|flight| flight.to)).chain(waiting.map(|view| view.index))
@@ -168,7 +169,7 @@ impl<'a> Case<'a> {
         if let Some(loss) = self
             .loss_log
             .loss(node)
-            .filter(|loss| self.watch.learned(loss.from).is_some_and(|it| it.at <= loss.at))
+            .filter(|loss| self.watch.learned(loss.from).is_some_and(|receipt| receipt.at <= loss.at))
         {
             let how = lost_how(loss.fate);
             let (kind, from, at) = (loss.kind.as_str(), self.name(loss.from), seconds(loss.at.as_micros()));
@@ -214,13 +215,13 @@ impl<'a> Case<'a> {
         (Reason::NoMessage, format!("No message with the write is in flight to {name}."))
     }
 
-    fn brings(&self, flight: &InFlight) -> bool {
+    fn carries_write(&self, flight: &InFlight) -> bool {
         flight.lost.is_none() && flight.writes > 0 && self.sim.carries(flight.id, self.watch)
     }
 
     fn in_transit(&self, node: u32) -> Option<InFlight> {
         let to_it = self.sim.in_flight().filter(|flight| flight.to == node);
-        to_it.filter(|flight| self.brings(flight)).min_by_key(|flight| flight.arrives_at)
+        to_it.filter(|flight| self.carries_write(flight)).min_by_key(|flight| flight.arrives_at)
     }
 
     fn next(&self, node: u32, reason: Reason) -> String {
@@ -271,7 +272,7 @@ impl<'a> Case<'a> {
             }
             _ => {}
         }
-        let takes_over = match (reason, self.engine(node).map(|it| it.config().tuning.strategy)) {
+        let takes_over = match (reason, self.engine(node).map(|engine| engine.config().tuning.strategy)) {
             (Reason::Upstream, Some(Strategy::Hybrid)) => {
                 "From the expected sender, or from a node that detects the broken link and reroutes. Fallback: "
             }

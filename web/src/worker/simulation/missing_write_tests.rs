@@ -141,13 +141,13 @@ fn write_path_survives_writer_crash() {
     let mut played = Played::new(Strategy::Hybrid, FREE, 0);
     played.write(0);
     played.run(1_000);
-    let look = ReportOptions { view: ViewRequest::Propagation, ..ReportOptions::default() };
-    let before = crate::worker::simulation::view_data::shown(&played.sim, &look);
+    let options = ReportOptions { view: ViewRequest::Propagation, ..ReportOptions::default() };
+    let before = crate::worker::simulation::view_data::view_data(&played.sim, &options);
     played.act(Act::Crash { node: 0 });
-    assert_eq!(crate::worker::simulation::view_data::shown(&played.sim, &look), before);
+    assert_eq!(crate::worker::simulation::view_data::view_data(&played.sim, &options), before);
     played.act(Act::Restart { node: 0, data: false, moved: false });
     played.run(5_000);
-    assert_eq!(crate::worker::simulation::view_data::shown(&played.sim, &look), before);
+    assert_eq!(crate::worker::simulation::view_data::view_data(&played.sim, &options), before);
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn predictions_match_run() {
     ];
     let (mut never, mut timed) = (0, 0);
     for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree] {
-        for (trouble, loss_ppm) in troubles.iter().flat_map(|it| [(it, 0), (it, 200_000)]) {
+        for (trouble, loss_ppm) in troubles.iter().flat_map(|trouble| [(trouble, 0), (trouble, 200_000)]) {
             let mut played = Played::new(strategy, FREE, loss_ppm);
             played.write(0);
             trouble.iter().for_each(|act| played.act(act.clone()));
@@ -226,7 +226,8 @@ fn predictions_match_run() {
                 played.run(25);
             }
             for (node, at, next) in predictions {
-                let learned = played.sim.latest().and_then(|watch| watch.learned(node)).map(|it| it.at);
+                let learned =
+                    played.sim.latest().and_then(|watch| watch.learned(node)).map(|receipt| receipt.at);
                 let case = format!("{strategy}, {trouble:?}, {loss_ppm} ppm, node {node} at {at:?}: {next}");
                 if next.starts_with("None") {
                     never += 1;

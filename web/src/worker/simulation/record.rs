@@ -152,7 +152,7 @@ mod tests {
             script
                 .iter()
                 .filter(|(us, _)| *us == at_us)
-                .for_each(|(_, it)| run.perform(it).expect("a valid operation"));
+                .for_each(|(_, operation)| run.perform(operation).expect("a valid operation"));
             recording.seek(at_us);
             for watch in run.sim.watches() {
                 let marks = recording

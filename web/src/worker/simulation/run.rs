@@ -119,11 +119,11 @@ impl Run {
         let at_us = self.now_us();
         let every_us = self.sample_step_us(at_us);
         self.next_sample_us = (at_us / every_us + 1) * every_us;
-        self.reading()
+        self.current_sample()
     }
 
     /// Returns a chart sample of the current state, without changing when the next regular sample is due.
-    pub(super) fn reading(&self) -> Sample {
+    pub(super) fn current_sample(&self) -> Sample {
         point(self.sim.now(), self.sim.informed(), self.sim.up(), &self.sim.totals())
     }
 

@@ -102,7 +102,7 @@ pub(super) struct Timeline {
     /// Saved copies of the simulation from which seeks start, sorted by history (branch) and then by time.
     snapshots: Vec<Snapshot>,
     /// The memory budget for snapshots, in bytes.
-    room_bytes: u64,
+    budget_bytes: u64,
     /// The simulation's event count at the last snapshot that was discarded because it did not fit in the
     /// memory budget.
     unkept: u64,
@@ -136,7 +136,7 @@ impl Timeline {
             lines: vec![line],
             current: 0,
             snapshots: Vec::new(),
-            room_bytes: KEPT_BYTES,
+            budget_bytes: KEPT_BYTES,
             unkept: 0,
             #[cfg(test)]
             made: 0,
@@ -145,16 +145,16 @@ impl Timeline {
     }
 
     /// Sets the memory budget for snapshots. Zero disables backward seeking.
-    pub(super) fn with_room(mut self, bytes: u64) -> Self {
-        self.room_bytes = bytes;
+    pub(super) fn with_budget(mut self, bytes: u64) -> Self {
+        self.budget_bytes = bytes;
         self
     }
 
     /// Takes the initial snapshot if there is none yet. The snapshot is deferred until the simulation first
     /// changes, so that read-only queries do not wait for it.
     fn begin(&mut self) {
-        if self.snapshots.is_empty() && self.room_bytes > 0 {
-            self.keep();
+        if self.snapshots.is_empty() && self.budget_bytes > 0 {
+            self.take_snapshot();
         }
     }
 
@@ -218,7 +218,7 @@ impl Timeline {
             }
         }
         self.sample_if_due();
-        self.arrive();
+        self.extend_branch();
         self.run.now_us() >= to_us
     }
 
@@ -236,7 +236,7 @@ impl Timeline {
             }
         }
         self.sample_if_due();
-        self.arrive();
+        self.extend_branch();
     }
 
     /// Rewinds the simulation by one event.
@@ -277,7 +277,7 @@ impl Timeline {
             ));
             return;
         }
-        let before = self.run.reading();
+        let before = self.run.current_sample();
         if let Err(why) = self.run.perform(&operation) {
             self.pending.refused = Some(why);
             return;
@@ -354,7 +354,7 @@ impl Timeline {
         let Some(entry) = self.line().log.get(self.run.done) else { return };
         let operation = entry.operation.clone();
         self.note_steps();
-        let before = self.run.reading();
+        let before = self.run.current_sample();
         match self.run.perform(&operation) {
             Ok(()) => self.note_done(operation, before),
             Err(why) => {
@@ -379,7 +379,7 @@ impl Timeline {
             self.pending.done.push((now.us, operation));
         }
         self.sample();
-        self.arrive();
+        self.extend_branch();
     }
 
     fn sample_if_due(&mut self) {
@@ -416,7 +416,7 @@ impl Timeline {
     }
 
     /// Updates the furthest position reached in the current history, if playback has moved beyond it.
-    fn arrive(&mut self) {
+    fn extend_branch(&mut self) {
         let now = self.run.moment();
         let line = &mut self.lines[self.current];
         line.end = line.end.max(now);
@@ -466,7 +466,7 @@ impl Timeline {
     }
 
     fn keep_if_due(&mut self) {
-        if self.room_bytes == 0 {
+        if self.budget_bytes == 0 {
             return;
         }
         let now = self.run.moment();
@@ -476,13 +476,13 @@ impl Timeline {
         // lack of memory. Otherwise a snapshot that does not fit would be taken and discarded repeatedly.
         let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
-            self.keep();
+            self.take_snapshot();
         }
     }
 
     /// Takes a snapshot. Pending trace records are first moved out of the simulator, so that the snapshot
     /// does not copy them.
-    fn keep(&mut self) {
+    fn take_snapshot(&mut self) {
         let records = self.run.sim.take_trace();
         self.run.loss_log.note(&self.run.sim, &records);
         self.records.extend(records);
@@ -503,26 +503,26 @@ impl Timeline {
             self.made += 1;
         }
         self.snapshots.insert(place, snapshot);
-        self.weigh(&[place, place + 1]);
-        self.thin(self.room_bytes);
+        self.measure_snapshots(&[place, place + 1]);
+        self.evict_snapshots(self.budget_bytes);
         if !self.snapshots.iter().any(|kept| (kept.branch, kept.moment) == (self.current, made)) {
             self.unkept = made.events;
         }
     }
 
-    /// Drops the least useful snapshots until they fit in `room_bytes`. This makes some seeks slower.
-    pub(super) fn thin(&mut self, room_bytes: u64) {
-        while self.weight_bytes() > room_bytes && self.snapshots.len() > KEPT_MIN {
+    /// Drops the least useful snapshots until they fit in `budget_bytes`. This makes some seeks slower.
+    pub(super) fn evict_snapshots(&mut self, budget_bytes: u64) {
+        while self.weight_bytes() > budget_bytes && self.snapshots.len() > KEPT_MIN {
             let Some(at) = self.least_useful() else { break };
             self.snapshots.remove(at);
-            self.weigh(&[at]);
+            self.measure_snapshots(&[at]);
         }
     }
 
     /// Recomputes the sizes of the snapshots at the indices in `of`, and of the first snapshot of each
     /// history. A snapshot's size excludes the data that it shares with its predecessor, so the size changes
     /// when the predecessor does.
-    fn weigh(&mut self, of: &[usize]) {
+    fn measure_snapshots(&mut self, of: &[usize]) {
         for at in 0..self.snapshots.len() {
             let before = self.before(at);
             if of.contains(&at) || before.is_none_or(|before| before + 1 != at) {
@@ -576,7 +576,7 @@ impl Timeline {
 
     /// Returns the number and total size of the snapshots.
     #[cfg(test)]
-    pub(super) fn kept(&self) -> (usize, u64) {
+    pub(super) fn snapshot_usage(&self) -> (usize, u64) {
         (self.snapshots.len(), self.weight_bytes())
     }
 }

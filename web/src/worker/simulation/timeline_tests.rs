@@ -11,7 +11,7 @@ fn timeline(nodes: u32, script: Vec<(u64, Operation)>) -> Timeline {
     let mut timeline = Timeline::new(1, scenario, script).expect("a valid scenario");
     timeline.run.sim.set_hashing(true);
     timeline.snapshots.clear();
-    timeline.keep();
+    timeline.take_snapshot();
     timeline
 }
 
@@ -50,7 +50,7 @@ fn seek_reproduces_played_state() {
         }
         played.push(fingerprint(&timeline));
     }
-    assert!(timeline.kept().0 > 3, "{:?}", timeline.kept());
+    assert!(timeline.snapshot_usage().0 > 3, "{:?}", timeline.snapshot_usage());
     for at in [0, 39, 12, 13, 5, 1, 6, 2, 30, 8, 7] {
         seek(&mut timeline, stops[at]);
         // Seeking also applies the user's operations that are logged at exactly the target time.
@@ -149,7 +149,7 @@ fn snapshots_are_bounded_and_dense_near_position() {
     for second in 1..=120 {
         play(&mut timeline, second * 1_000_000);
     }
-    let (snapshots, bytes) = timeline.kept();
+    let (snapshots, bytes) = timeline.snapshot_usage();
     assert!(bytes <= KEPT_BYTES && snapshots >= 20, "{snapshots} snapshots of {bytes} bytes");
     let events: Vec<u64> = timeline.snapshots.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
@@ -168,13 +168,13 @@ fn snapshot_budget_follows_device_memory() {
 
 #[test]
 fn discarded_snapshot_is_not_retaken_repeatedly() {
-    let mut timeline = timeline(300, vec![]).with_room(1);
+    let mut timeline = timeline(300, vec![]).with_budget(1);
     // Advance in many small steps, because each step is an opportunity to take a snapshot.
     for tick in 1..=2_000 {
         play(&mut timeline, tick * 10_000);
     }
     let events = timeline.run.moment().events;
-    assert_eq!(timeline.kept().0, KEPT_MIN);
+    assert_eq!(timeline.snapshot_usage().0, KEPT_MIN);
     assert!(
         events > 10 * SPACING_EVENTS && timeline.made > 5,
         "{events} events, {} snapshots",
@@ -186,7 +186,7 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
 #[test]
 fn zero_budget_takes_no_snapshots() {
     let scenario = Scenario { nodes: 100, seed: 9, ..Scenario::default() };
-    let mut timeline = Timeline::new(1, scenario, vec![]).expect("a valid scenario").with_room(0);
+    let mut timeline = Timeline::new(1, scenario, vec![]).expect("a valid scenario").with_budget(0);
     play(&mut timeline, 10_000_000);
     timeline.step_back();
     assert_eq!((timeline.made, timeline.run.now_us()), (0, 10_000_000));

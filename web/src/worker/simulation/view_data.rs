@@ -8,10 +8,10 @@ use crate::protocol::{
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
 
-/// Returns the simulator's record of which nodes have received the write that `look` selects. If that write
+/// Returns the simulator's record of which nodes have received the write that `options` selects. If that write
 /// is no longer tracked, returns the record of the latest write.
-pub(super) fn watch<'a>(sim: &'a Sim, look: &ReportOptions) -> Option<&'a Watch> {
-    let requested = look.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
+pub(super) fn watch<'a>(sim: &'a Sim, options: &ReportOptions) -> Option<&'a Watch> {
+    let requested = options.write.and_then(|number| sim.watches().find(|watch| watch.number == number));
     requested.or_else(|| sim.latest())
 }
 
@@ -43,8 +43,8 @@ pub(super) fn flight(flight: &InFlight) -> Flight {
 }
 
 /// Returns the recently delivered or lost messages between the nodes shown in the sequence diagram.
-pub(super) fn landed(sim: &Sim, look: &ReportOptions) -> Vec<Flight> {
-    let ViewRequest::Lanes(lanes, window_us) = &look.view else { return Vec::new() };
+pub(super) fn landed(sim: &Sim, options: &ReportOptions) -> Vec<Flight> {
+    let ViewRequest::Lanes(lanes, window_us) = &options.view else { return Vec::new() };
     let since_us = sim.now().as_micros().saturating_sub(*window_us);
     let mut on_lane = vec![false; sim.nodes() as usize];
     for lane in lanes {
@@ -60,13 +60,13 @@ pub(super) fn landed(sim: &Sim, look: &ReportOptions) -> Vec<Flight> {
     sim.landed().filter(is_shown).map(flight).collect()
 }
 
-pub(super) fn shown(sim: &Sim, look: &ReportOptions) -> ViewData {
-    let watch = watch(sim, look);
+pub(super) fn view_data(sim: &Sim, options: &ReportOptions) -> ViewData {
+    let watch = watch(sim, options);
     let learned = |node: u32| watch.and_then(|watch| watch.learned(node));
-    match &look.view {
+    match &options.view {
         ViewRequest::Nothing => ViewData::Nothing,
         ViewRequest::Links => ViewData::Links(links(sim)),
-        ViewRequest::Propagation => ViewData::Propagation(way(sim, watch)),
+        ViewRequest::Propagation => ViewData::Propagation(propagation_tree(sim, watch)),
         ViewRequest::Beliefs(first) => ViewData::Beliefs(beliefs(sim, *first)),
         ViewRequest::Writes(first) => ViewData::Writes(write_matrix(sim, *first)),
         ViewRequest::Lanes(lanes, _) => {
@@ -77,7 +77,7 @@ pub(super) fn shown(sim: &Sim, look: &ReportOptions) -> ViewData {
 
 /// Returns, for each node, the peer from which it received the write that `watch` tracks. A node that has
 /// since crashed or restarted is still included if it forwarded that write.
-fn way(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
+fn propagation_tree(sim: &Sim, watch: Option<&Watch>) -> Vec<Option<u32>> {
     let mut first: Vec<Option<Learned>> = vec![None; sim.nodes() as usize];
     let paths = watch.into_iter().flat_map(|watch| (0..sim.nodes()).map(|node| watch.path(node)));
     for (node, learned) in paths.flatten() {

@@ -21,7 +21,7 @@ const SEEK_MS: f64 = 40.0;
 pub struct SimWorker {
     clock: Box<dyn Fn() -> f64>,
     /// The memory budget for simulation snapshots, in bytes.
-    room_bytes: u64,
+    budget_bytes: u64,
     timeline: Option<Timeline>,
 }
 
@@ -34,12 +34,12 @@ impl std::fmt::Debug for SimWorker {
 impl SimWorker {
     /// Creates a worker with no simulation running. `clock` returns real time in milliseconds.
     pub fn new(clock: impl Fn() -> f64 + 'static) -> Self {
-        Self { clock: Box::new(clock), room_bytes: snapshot_budget(None), timeline: None }
+        Self { clock: Box::new(clock), budget_bytes: snapshot_budget(None), timeline: None }
     }
 
     /// Sets the memory budget for simulation snapshots from the device's memory, if known.
     pub fn on_device(mut self, memory_bytes: Option<u64>) -> Self {
-        self.room_bytes = snapshot_budget(memory_bytes);
+        self.budget_bytes = snapshot_budget(memory_bytes);
         self
     }
 
@@ -81,7 +81,7 @@ impl SimWorker {
                     Ok(timeline) => timeline,
                     Err(why) => return Report::Rejected(why),
                 };
-                self.timeline = Some(timeline.with_room(if goes_back { self.room_bytes } else { 0 }));
+                self.timeline = Some(timeline.with_budget(if goes_back { self.budget_bytes } else { 0 }));
                 self.update(options, |_, _| ())
             }
             SimCommand::Fork => self.update(options, |timeline, _| timeline.fork()),
@@ -91,7 +91,7 @@ impl SimWorker {
             SimCommand::Do { operations } => {
                 self.update(options, |timeline, _| timeline.apply_all(operations))
             }
-            SimCommand::Rest => self.update(options, |timeline, _| timeline.thin(0)),
+            SimCommand::Rest => self.update(options, |timeline, _| timeline.evict_snapshots(0)),
             SimCommand::TraceHash { id, name } => trace_hash(id, &name),
             SimCommand::Rerun { scenario, script, to_us, with_lines } => {
                 Report::Replayed(record::rerun(*scenario, &script, to_us, with_lines))

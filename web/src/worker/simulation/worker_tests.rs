@@ -5,7 +5,7 @@ use rumormill_sim::Scenario;
 use std::cell::Cell;
 
 /// Returns a worker whose real-time clock is frozen, so that only the event limit can cut a command short.
-fn machine() -> SimWorker {
+fn worker() -> SimWorker {
     SimWorker::new(|| 0.0)
 }
 
@@ -34,14 +34,14 @@ fn text() -> ReportOptions {
 
 #[test]
 fn frames_report_write_propagation() {
-    let mut machine = machine();
-    let begun = frame(machine.execute(start(9, vec![(500_000, write(0, "red"))])));
+    let mut worker = worker();
+    let begun = frame(worker.execute(start(9, vec![(500_000, write(0, "red"))])));
     assert_eq!((begun.run, begun.now_us, begun.marks.len(), begun.spread.up), (7, 0, 9, 9));
     let before = frame(
-        machine.execute(Request::new(PlaybackCommand::Advance { to_us: 499_999 }, ReportOptions::default())),
+        worker.execute(Request::new(PlaybackCommand::Advance { to_us: 499_999 }, ReportOptions::default())),
     );
     assert_eq!((before.spread.since_us, before.spread.informed), (None, 0));
-    let after = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us: 5_000_000 }, text())));
+    let after = frame(worker.execute(Request::new(PlaybackCommand::Advance { to_us: 5_000_000 }, text())));
     assert_eq!(after.now_us, 5_000_000);
     assert_eq!(after.done, [(500_000, write(0, "red"))]);
     assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
@@ -59,13 +59,13 @@ fn frames_report_write_propagation() {
 #[test]
 fn tick_length_does_not_affect_result() {
     let counts = [1_000u64, 77_777, 4_000_000].map(|tick_us| {
-        let mut machine = machine();
-        machine.execute(start(12, vec![(100_000, write(3, "1")), (900_000, Operation::Crash(5))]));
+        let mut worker = worker();
+        worker.execute(start(12, vec![(100_000, write(3, "1")), (900_000, Operation::Crash(5))]));
         let mut to_us = 0;
         let mut last = Frame::default();
         while to_us < 4_000_000 {
             to_us = (to_us + tick_us).min(4_000_000);
-            last = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us }, text())));
+            last = frame(worker.execute(Request::new(PlaybackCommand::Advance { to_us }, text())));
         }
         last.text.expect("the data was requested").totals
     });
@@ -84,10 +84,10 @@ fn tick_ends_at_time_budget() {
             ticks.get()
         }
     };
-    let mut machine = SimWorker::new(clock);
-    machine.execute(start(50, vec![]));
+    let mut worker = SimWorker::new(clock);
+    worker.execute(start(50, vec![]));
     let report = frame(
-        machine
+        worker
             .execute(Request::new(PlaybackCommand::Advance { to_us: 60_000_000 }, ReportOptions::default())),
     );
     assert!(report.now_us > 0 && report.now_us < 60_000_000, "{}", report.now_us);
@@ -96,28 +96,27 @@ fn tick_ends_at_time_budget() {
 
 #[test]
 fn partition_blocks_write_until_healed() {
-    let mut machine = machine();
-    machine.execute(start(10, vec![]));
-    machine.execute(Request::new(PlaybackCommand::Advance { to_us: 100_000 }, ReportOptions::default()));
-    let cut = frame(machine.execute(Request::new(
+    let mut worker = worker();
+    worker.execute(start(10, vec![]));
+    worker.execute(Request::new(PlaybackCommand::Advance { to_us: 100_000 }, ReportOptions::default()));
+    let cut = frame(worker.execute(Request::new(
         SimCommand::Do { operations: vec![Operation::Cut(vec![5, 6, 7, 8, 9])] },
         ReportOptions::default(),
     )));
     assert_eq!(cut.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
     assert!(cut.spread.cut);
-    machine
+    worker
         .execute(Request::new(SimCommand::Do { operations: vec![write(0, "x")] }, ReportOptions::default()));
     let parted = frame(
-        machine
-            .execute(Request::new(PlaybackCommand::Advance { to_us: 8_000_000 }, ReportOptions::default())),
+        worker.execute(Request::new(PlaybackCommand::Advance { to_us: 8_000_000 }, ReportOptions::default())),
     );
     assert_eq!(parted.spread.informed, 5);
-    machine.execute(Request::new(
+    worker.execute(Request::new(
         SimCommand::Do { operations: vec![Operation::Heal] },
         ReportOptions::default(),
     ));
     let healed = frame(
-        machine
+        worker
             .execute(Request::new(PlaybackCommand::Advance { to_us: 30_000_000 }, ReportOptions::default())),
     );
     assert_eq!((healed.spread.informed, healed.groups.len()), (10, 0));
@@ -125,29 +124,26 @@ fn partition_blocks_write_until_healed() {
 
 #[test]
 fn invalid_commands_are_rejected_with_reason() {
-    let mut machine = machine();
-    assert_eq!(
-        machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())),
-        Report::Idle
-    );
-    assert!(matches!(machine.execute(start(0, vec![])), Report::Rejected(why) if why.contains("0 nodes")));
-    machine.execute(start(3, vec![]));
-    let crash = |machine: &mut SimWorker| {
-        frame(machine.execute(Request::new(
+    let mut worker = worker();
+    assert_eq!(worker.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())), Report::Idle);
+    assert!(matches!(worker.execute(start(0, vec![])), Report::Rejected(why) if why.contains("0 nodes")));
+    worker.execute(start(3, vec![]));
+    let crash = |worker: &mut SimWorker| {
+        frame(worker.execute(Request::new(
             SimCommand::Do { operations: vec![Operation::Crash(1)] },
             ReportOptions::default(),
         )))
     };
-    assert_eq!(crash(&mut machine).refused, None);
-    let again = crash(&mut machine);
+    assert_eq!(crash(&mut worker).refused, None);
+    let again = crash(&mut worker);
     assert!(again.refused.is_some_and(|why| why.contains("not running")));
     assert_eq!(again.marks[1].state, NodeState::Down);
-    let still_there = machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default()));
+    let still_there = worker.execute(Request::new(PlaybackCommand::Report, ReportOptions::default()));
     assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
-    assert!(matches!(machine.execute(start(0, vec![])), Report::Rejected(_)));
+    assert!(matches!(worker.execute(start(0, vec![])), Report::Rejected(_)));
     assert!(
         matches!(
-            machine.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())),
+            worker.execute(Request::new(PlaybackCommand::Report, ReportOptions::default())),
             Report::Frame(_)
         ),
         "the old run remains"
@@ -156,30 +152,29 @@ fn invalid_commands_are_rejected_with_reason() {
 
 #[test]
 fn node_can_leave_and_restart() {
-    let mut machine = machine();
-    machine.execute(start(4, vec![(200_000, Operation::Leave(2))]));
-    let gone = frame(machine.execute(Request::new(PlaybackCommand::Advance { to_us: 3_000_000 }, text())));
+    let mut worker = worker();
+    worker.execute(start(4, vec![(200_000, Operation::Leave(2))]));
+    let gone = frame(worker.execute(Request::new(PlaybackCommand::Advance { to_us: 3_000_000 }, text())));
     assert_eq!(gone.marks[2].state, NodeState::Left);
     assert_eq!(gone.text.and_then(|text| text.node).and_then(|node| node.inside), None);
-    machine.execute(Request::new(
+    worker.execute(Request::new(
         SimCommand::Do { operations: vec![Operation::Restart(2)] },
         ReportOptions::default(),
     ));
     let back = frame(
-        machine
-            .execute(Request::new(PlaybackCommand::Advance { to_us: 6_000_000 }, ReportOptions::default())),
+        worker.execute(Request::new(PlaybackCommand::Advance { to_us: 6_000_000 }, ReportOptions::default())),
     );
     assert_eq!(back.marks[2].state, NodeState::Alive);
 }
 
 #[test]
 fn step_handles_one_event_or_scripted_operation() {
-    let mut machine = machine();
-    machine.execute(start(3, vec![(1, write(0, "x"))]));
+    let mut worker = worker();
+    worker.execute(start(3, vec![(1, write(0, "x"))]));
     let mut done = 0;
     let mut last_us = 0;
     for _ in 0..20 {
-        let step = frame(machine.execute(Request::new(PlaybackCommand::Step, ReportOptions::default())));
+        let step = frame(worker.execute(Request::new(PlaybackCommand::Step, ReportOptions::default())));
         assert!(step.now_us >= last_us);
         last_us = step.now_us;
         done += step.done.len();
@@ -189,22 +184,22 @@ fn step_handles_one_event_or_scripted_operation() {
 
 #[test]
 fn commands_round_trip_and_garbage_is_rejected() {
-    let mut machine = machine();
-    let report: Report = decode(&machine.respond(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
+    let mut worker = worker();
+    let report: Report = decode(&worker.respond(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
     assert_eq!(frame(report).marks.len(), 5);
     let report: Report = decode(
-        &machine.respond(&encode(&Request::new(PlaybackCommand::Advance { to_us: 2_000_000 }, text()))),
+        &worker.respond(&encode(&Request::new(PlaybackCommand::Advance { to_us: 2_000_000 }, text()))),
     )
     .unwrap();
     assert!(frame(report).text.is_some_and(|text| !text.lines.is_empty()));
-    let report: Report = decode(&machine.respond(&[0xff; 9])).unwrap();
+    let report: Report = decode(&worker.respond(&[0xff; 9])).unwrap();
     assert!(matches!(report, Report::Rejected(_)));
 }
 
 #[test]
 fn only_known_scenarios_have_a_hash() {
     let name = rumormill_sim::scenarios::named()[0].name.clone();
-    let hash = |name: &str| match machine().execute(Request::new(
+    let hash = |name: &str| match worker().execute(Request::new(
         SimCommand::TraceHash { id: 4, name: name.to_owned() },
         ReportOptions::default(),
     )) {
@@ -218,5 +213,5 @@ fn only_known_scenarios_have_a_hash() {
 #[test]
 fn simulator_rejects_recordings() {
     let open = Command::Open { run: 1, name: String::new(), bytes: Vec::new() };
-    assert!(matches!(machine().execute(Request::new(open, text())), Report::Rejected(_)));
+    assert!(matches!(worker().execute(Request::new(open, text())), Report::Rejected(_)));
 }
