@@ -146,8 +146,10 @@ impl NodeAddress {
 
     /// Returns the value for a node's `--listen` flag, if this address reaches the node without a proxy.
     pub fn listen_address(&self) -> Option<String> {
-        let is_direct = !self.secure && self.mount.is_empty();
-        self.port.filter(|_| is_direct).map(|port| format!("{}:{port}", self.host))
+        if self.secure || !self.mount.is_empty() {
+            return None;
+        }
+        self.port.map(|port| format!("{}:{port}", self.host))
     }
 
     /// Returns the URL of the dashboard that the node serves.

@@ -171,7 +171,7 @@ impl Component for App {
 impl App {
     /// Returns the route at which the user last left the dashboard section `section`.
     fn last(&self, section: Section) -> Route {
-        let query = self.visited[section as usize].as_deref().filter(|_| keeps_query(section));
+        let query = if keeps_query(section) { self.visited[section as usize].as_deref() } else { None };
         Route::to(section, query.unwrap_or_default())
     }
 
@@ -214,7 +214,10 @@ impl App {
         let is_new = requested.is_none() || self.visited[Section::Live as usize].is_none();
         let mut route = requested.unwrap_or_else(|| Route::to(first, ""));
         // If the URL names no node, the Live section connects to the node that served the dashboard.
-        if let Some(own) = self.own_node.as_ref().filter(|_| route.section == Section::Live && is_new) {
+        if route.section == Section::Live
+            && is_new
+            && let Some(own) = self.own_node.as_ref()
+        {
             let link = Link::parse(&route.query);
             if link.node.is_none() {
                 route = Route::to(Section::Live, &Link { node: Some(own.to_string()), ..link }.to_string());

@@ -99,7 +99,8 @@ fn released_recording_keeps_every_event() {
     let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).expect("invalid JSON line"));
     assert_contains(&read.header, &lines.next().expect("missing header"));
     let lines: Vec<Value> = lines.collect();
-    assert!(lines.len() > 500 && read.records.len() == lines.len());
+    assert!(lines.len() > 500);
+    assert!(read.records.len() == lines.len());
     read.records.iter().zip(&lines).for_each(|(record, line)| assert_contains(record, line));
 
     let recording =

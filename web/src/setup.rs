@@ -46,7 +46,8 @@ pub struct Spec {
 
 impl Field {
     pub fn spec(self, limiter: LimiterKind) -> Spec {
-        let (is_window, most) = (limiter == LimiterKind::Window, u32::MAX.into());
+        let is_window = limiter == LimiterKind::Window;
+        let most = u32::MAX.into();
         let (id, label, unit, noun, scale, values) = match self {
             Self::Nodes => ("nodes", "Nodes", "", "nodes", 1, 1..=NODES_MAX.into()),
             Self::Fanout => ("fanout", "Fanout", "", "members", 1, 0..=FANOUT_MAX.into()),
@@ -245,7 +246,8 @@ impl Setup {
         };
         let latency = latency(self.variation, latency_us);
         let network = Network { latency, loss_ppm, ..Network::default() };
-        let (name, names) = ("lab".to_owned(), self.names.clone());
+        let name = "lab".to_owned();
+        let names = self.names.clone();
         let mut scenario = Scenario { name, seed, nodes, names, tuning, network, ..Scenario::default() };
         if !scenario.has_all_names() {
             scenario.names.clear();
@@ -282,7 +284,8 @@ impl Setup {
     /// Parses a field and converts it to its stored unit, or returns an error that states the allowed range.
     pub fn value(&self, field: Field) -> Result<u64, String> {
         let Spec { noun, scale, values, .. } = field.spec(self.limiter);
-        let (text, ends) = (self.text(field).trim(), [*values.start(), *values.end()]);
+        let text = self.text(field).trim();
+        let ends = [*values.start(), *values.end()];
         let (value, [low, high]) = if scale == 1 {
             (text.parse().ok().map(|value| values.contains(&value).then_some(value)), ends.map(group))
         } else {

@@ -67,7 +67,9 @@ mod tests {
 
     #[test]
     fn only_system_theme_follows_system_preference() {
-        assert!(Theme::System.is_dark(true) && !Theme::System.is_dark(false));
-        assert!(Theme::Dark.is_dark(false) && !Theme::Light.is_dark(true));
+        assert!(Theme::System.is_dark(true));
+        assert!(!Theme::System.is_dark(false));
+        assert!(Theme::Dark.is_dark(false));
+        assert!(!Theme::Light.is_dark(true));
     }
 }

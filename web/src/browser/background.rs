@@ -75,7 +75,8 @@ impl Background {
         let worker = Worker::new_with_options(&script, &options).map_err(refused)?;
         let outbox = Rc::new(RefCell::new(Outbox::Waiting(vec![Uint8Array::from(&job.message()[..])])));
         let on_message = {
-            let (worker, outbox) = (worker.clone(), Rc::clone(&outbox));
+            let worker = worker.clone();
+            let outbox = Rc::clone(&outbox);
             Closure::new(move |event: MessageEvent| match event.data().dyn_into::<Uint8Array>() {
                 Ok(bytes) => on_bytes(bytes.to_vec()),
                 // The worker signals that it is ready by posting a message that is not binary.

@@ -186,7 +186,8 @@ pub enum Dragged {
 /// Reports file drags and drops until the returned listeners are dropped.
 pub fn on_drop(on_drag: impl FnMut(Dragged) + 'static) -> [Listener; 3] {
     let on_drag = Rc::new(RefCell::new(on_drag));
-    let (over, away) = (Rc::clone(&on_drag), Rc::clone(&on_drag));
+    let over = Rc::clone(&on_drag);
+    let away = Rc::clone(&on_drag);
     [
         Listener::new(&window(), "dragover", move |event| {
             if files_of(&event).is_some() {
@@ -224,7 +225,9 @@ mod tests {
     #[test]
     fn only_latest_read_is_current() {
         let reads = Reads::default();
-        let (first, second) = (reads.begin(), reads.begin());
-        assert!(!reads.is_latest(first) && reads.is_latest(second));
+        let first = reads.begin();
+        let second = reads.begin();
+        assert!(!reads.is_latest(first));
+        assert!(reads.is_latest(second));
     }
 }

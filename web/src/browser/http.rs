@@ -15,7 +15,8 @@ pub struct Response {
 /// Sends a request with an optional bearer token and JSON body. Returns `None` if no server responds, or if
 /// the browser's cross-origin rules prevent the page from reading the response.
 pub async fn request(method: &str, url: &str, token: Option<&str>, body: Option<&str>) -> Option<Response> {
-    let (options, headers) = (RequestInit::new(), Headers::new().ok()?);
+    let options = RequestInit::new();
+    let headers = Headers::new().ok()?;
     options.set_method(method);
     if let Some(token) = token {
         headers.set("authorization", &format!("Bearer {token}")).ok()?;

@@ -121,7 +121,7 @@ pub fn store_in_tab(key: &str, text: &str) -> bool {
 pub fn can_store() -> bool {
     const PROBE: &str = "rumormill.probe";
     let can = store(PROBE, "1");
-    if let Some(storage) = storage().filter(|_| can) {
+    if can && let Some(storage) = storage() {
         let _ = storage.remove_item(PROBE);
     }
     can
@@ -302,7 +302,8 @@ pub fn reveal_across(css: &str) {
     else {
         return;
     };
-    let (place, room) = (element.get_bounding_client_rect(), around.get_bounding_client_rect());
+    let place = element.get_bounding_client_rect();
+    let room = around.get_bounding_client_rect();
     let beyond = (place.right() - room.right()).max(0.0) + (place.left() - room.left()).min(0.0);
     if beyond != 0.0 {
         around.set_scroll_left(around.scroll_left() + beyond as i32);

@@ -49,7 +49,9 @@ impl Socket {
             .collect();
         let socket = WebSocket::new_with_str_sequence(url, &offered).map_err(error_message)?;
         socket.set_binary_type(BinaryType::Arraybuffer);
-        let (on_open, on_message, on_close) = (on_event.clone(), on_event.clone(), on_event);
+        let on_open = on_event.clone();
+        let on_message = on_event.clone();
+        let on_close = on_event;
         let listeners = [
             Listener::new(&socket, "open", move |_| on_open(SocketEvent::Opened)),
             Listener::new(&socket, "message", move |event| {

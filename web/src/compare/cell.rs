@@ -9,8 +9,10 @@ use yew::prelude::*;
 /// Returns the time at which the x axis ends in the charts of `cells`, so that all of these charts use the
 /// same scale.
 pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Option<u64> {
-    let took =
-        cells.clone().filter_map(|cell| cell.band.worst_run.1.or(cell.band.took_us.map(|[.., us]| us))).max();
+    let took = cells
+        .clone()
+        .filter_map(|cell| cell.band.worst_run.took_us.or(cell.band.took_us.map(|[.., us]| us)))
+        .max();
     took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
 }
 
@@ -26,7 +28,7 @@ pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
         band: Some([low, high]),
         // Mark the time at which the slowest simulation run finished. The curves alone would hide a single
         // late node, because one node barely changes the fraction of nodes that have the write.
-        marker_us: cell.band.worst_run.1,
+        marker_us: cell.band.worst_run.took_us,
         end_us,
         intervals: 4,
         top: Some(1.0),
@@ -42,7 +44,7 @@ pub(super) fn took(cell: &Cell) -> String {
 /// Renders the duration of the cell's slowest simulation run, or the number of nodes that missed the write if
 /// a run was incomplete.
 pub(super) fn worst(cell: &Cell) -> Html {
-    let words = match (cell.band.worst_run.1, cell.runs - cell.complete) {
+    let words = match (cell.band.worst_run.took_us, cell.runs - cell.complete) {
         (Some(us), _) => format!("worst {}", span(us)),
         (None, all) if all == cell.runs => format!("Missed up to {} of {}", cell.missed, nodes(cell.up)),
         (None, some) => format!("{some} of {} runs missed up to {}", cell.runs, nodes(cell.missed as u32)),

@@ -124,7 +124,8 @@ impl Component for Compare {
         let (done, all) = self.workers.queue().progress();
         let recommendation = recommendation(&self.cells);
         let so_far = if done < all { "Preliminary: " } else { "" };
-        let announcement = recommendation.clone().filter(|_| done == all).unwrap_or_default();
+        let announcement =
+            if done == all { recommendation.clone().unwrap_or_default() } else { String::new() };
         let varies = if self.setup.variation == Variation::Fixed { "fixed" } else { "variable" };
         let on = ctx.link();
         let field =

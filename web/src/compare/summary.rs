@@ -76,7 +76,8 @@ pub fn recommendation(cells: &Cells) -> Option<String> {
     let cheapest = sure().min_by_key(|(_, row)| row[0].bytes);
     let mut summary = match (quickest, cheapest) {
         (Some((_, quick)), Some((cheap, row))) if span(calm_us(quick)) == span(calm_us(row)) => {
-            let (took, cost) = (span(calm_us(row)), bytes(row[0].bytes));
+            let took = span(calm_us(row));
+            let cost = bytes(row[0].bytes);
             format!(
                 "Use {}: without faults, no strategy with anti-entropy sends less ({cost}) or is faster ({took}).",
                 display_name(cheap)
@@ -178,7 +179,8 @@ mod tests {
         queue.schedule(plans.into_iter().step_by(Case::ALL.len()).collect(), 3);
         crate::worker::batch::queue::tests::work(&mut queue, 1);
         let [hybrid, plumtree] = [0, 3].map(|plan| cell(queue.outcomes(plan)).expect("at least one run"));
-        assert!(hybrid.took_us < plumtree.took_us && hybrid.bytes < plumtree.bytes);
+        assert!(hybrid.took_us < plumtree.took_us);
+        assert!(hybrid.bytes < plumtree.bytes);
         assert!(plumtree.bytes < 3 * hybrid.bytes, "the warm-up must exclude Plumtree's initial flood");
     }
 

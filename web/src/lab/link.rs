@@ -235,7 +235,8 @@ mod tests {
         let rest: Vec<&str> = query.split('&').filter(|pair| !pair.starts_with("run=")).collect();
         let why =
             read(&rest.join("&")).expect("the query is still a link").expect_err("the setup is missing");
-        assert!(why.contains("no setup") && why.contains("Check that you copied the whole link"), "{why}");
+        assert!(why.contains("no setup"), "{why}");
+        assert!(why.contains("Check that you copied the whole link"), "{why}");
     }
 
     #[test]

@@ -88,10 +88,12 @@ impl Lab {
         );
         match spawned {
             Ok(background) => {
-                let (script, to_us) = (record.log.clone(), record.now_us);
+                let script = record.log.clone();
+                let to_us = record.now_us;
                 let command = SimCommand::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
                 background.send(&protocol::encode(&Request::new(command, ReportOptions::default())));
-                (sharing.background, sharing.tracing) = (Some(background), with_lines);
+                sharing.background = Some(background);
+                sharing.tracing = with_lines;
             }
             Err(error) => {
                 sharing.tracing = with_lines;
@@ -109,7 +111,8 @@ impl Lab {
         };
         match replayed {
             Ok(Replayed { hash, lines }) => {
-                (sharing.background, sharing.tracing) = (None, false);
+                sharing.background = None;
+                sharing.tracing = false;
                 sharing.hash = Some(Ok(hash));
                 if !lines.is_empty() {
                     let saved = files::save(&self.file("recording.jsonl"), "application/x-ndjson", &lines);

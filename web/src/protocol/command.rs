@@ -6,6 +6,7 @@ use crate::protocol::operation::Operation;
 use crate::protocol::recording_summary::RecordingSummary;
 use rumormill_sim::Scenario;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::ops::Range;
 
 /// The data that the user can export from the current simulation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -152,8 +153,8 @@ pub struct ReportOptions {
     pub text: bool,
     /// The index of the node that is open in the inspector. The report includes its details.
     pub node: Option<u32>,
-    /// The index of the first visible row of the node table, and the number of visible rows.
-    pub rows: Option<(u32, u32)>,
+    /// The indices of the visible rows of the node table.
+    pub rows: Range<u32>,
     /// The number of the write to highlight. If it is `None` or no longer tracked, the latest write is used.
     pub write: Option<u64>,
     /// The additional data that the selected visualisation needs.

@@ -93,12 +93,12 @@ pub fn merge_repeated<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -
     for line in lines.filter(|line| line.topic.is_highlight()) {
         let together_us = if line.topic == Topic::Member { BELIEVED_US } else { LEARNED_US };
         let is_common = line.topic == Topic::Member || line.text.contains(" from ");
-        if let Some(key) = line.text.find('“').filter(|_| !is_common).map(|at| &line.text[at..]) {
+        if !is_common && let Some(key) = line.text.find('“').map(|at| &line.text[at..]) {
             // This event is a new write to `key`. Forget the "received" events of earlier writes to that key,
             // so that the new write's "received" events are not merged into them.
             listed.retain(|done, _| !done.ends_with(key));
         }
-        let node = line.node.as_ref().filter(|_| is_common);
+        let node = if is_common { line.node.as_ref() } else { None };
         let done = node.and_then(|node| line.text.strip_prefix(node.as_str()));
         // Remove the sender's name before comparing texts, because nodes receive the same write from
         // different peers.
@@ -457,8 +457,10 @@ mod tests {
             node: Some(id(node)),
             ..Filter::showing(&Topic::ALL)
         };
-        assert!(Filter::default().matches(&crashed) && !Filter::default().matches(&round));
-        assert!(filter(" CRASH", "n1").matches(&crashed) && !filter(" CRASH", "n1").matches(&round));
+        assert!(Filter::default().matches(&crashed));
+        assert!(!Filter::default().matches(&round));
+        assert!(filter(" CRASH", "n1").matches(&crashed));
+        assert!(!filter(" CRASH", "n1").matches(&round));
         assert!(!filter("", "n2").matches(&crashed));
         for topic in Topic::ALL {
             let mut filter = Filter::showing(&[]);
@@ -478,7 +480,8 @@ mod tests {
             message: None,
             text: format!("n1 {did}"),
         };
-        let (wrote, learned) = ("write request: set “k”", "received an update to “k” from n2");
+        let wrote = "write request: set “k”";
+        let learned = "received an update to “k” from n2";
         let lines: Vec<_> = (0..).zip([wrote, learned, learned, wrote, learned]).map(line).collect();
         let listed: Vec<_> = merge_repeated(lines.iter(), 9).into_iter().map(|line| line.at_us).collect();
         assert_eq!(listed, [4, 3, 1, 0]);

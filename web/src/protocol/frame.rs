@@ -342,6 +342,13 @@ pub struct Row {
     pub throttled: u64,
 }
 
+/// When a node received a write, and over how many hops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrival {
+    pub at_us: u64,
+    pub hops: u32,
+}
+
 /// The details of one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Detail {
@@ -355,7 +362,7 @@ pub struct Detail {
     /// The faults injected into the node's process, clock and network paths.
     pub trouble: NodeFaults,
     /// The time at which the node received the highlighted write, and the number of hops that the write took.
-    pub learned: Option<(u64, u32)>,
+    pub learned: Option<Arrival>,
     /// The hops by which the highlighted write reached this node, in order; empty if the node lacks that
     /// write.
     pub path: Vec<Hop>,

@@ -44,14 +44,18 @@ impl Series {
     /// finishes propagating, because their difference gives the traffic for that write.
     fn downsample(&mut self) {
         let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
-        let (count, mut at, mut informed, mut written_us) = (self.samples.len(), 0, 0, None);
+        let count = self.samples.len();
+        let mut at = 0;
+        let mut informed = 0;
+        let mut written_us = None;
         self.samples.retain(|sample| {
             at += 1;
             let is_step = std::mem::replace(&mut informed, sample.informed) != sample.informed;
             let mut is_bound =
                 written_us.take_if(|us| *us < sample.at_us && sample.informed == sample.up).is_some();
             while let Some((us, _)) = writes.next_if(|(us, _)| *us <= sample.at_us) {
-                (written_us, is_bound) = (Some(*us), true);
+                written_us = Some(*us);
+                is_bound = true;
             }
             at % 2 == 1 || at == count || is_bound || (self.keeps_steps && is_step)
         });
@@ -124,7 +128,8 @@ mod tests {
         for at in 0..100_000 {
             series.extend(&[sample(at, at)], &[(at, Operation::Heal)]);
         }
-        assert!(series.samples().len() <= SAMPLES_MAX && series.operations().len() == OPERATIONS_MAX);
+        assert!(series.samples().len() <= SAMPLES_MAX);
+        assert!(series.operations().len() == OPERATIONS_MAX);
         assert!(series.samples().is_sorted_by_key(|sample| sample.at_us));
         assert_eq!(series.samples()[0].at_us, 0);
         assert_eq!(series.samples().last().map(|sample| sample.at_us), Some(99_999_000));

@@ -34,7 +34,8 @@ impl EventList<'_> {
         let id = |name: &str| [self.prefix, name].concat();
         let oninput = self.on_filter.reform(|event: InputEvent| FilterEdit::Words(element::value(&event)));
         let switches = self.topics.iter().map(|&topic| {
-            let (word, onclick) = (topic.as_str(), self.on_filter.reform(move |_| FilterEdit::Toggle(topic)));
+            let word = topic.as_str();
+            let onclick = self.on_filter.reform(move |_| FilterEdit::Toggle(topic));
             switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
         });
         let (title, hint) =

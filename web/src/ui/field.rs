@@ -73,7 +73,8 @@ pub fn TextField(props: &TextFieldProps) -> Html {
         }
         None => input,
     };
-    let (hint, error) = (props.hint.as_ref(), props.error.as_ref());
+    let hint = props.hint.as_ref();
+    let error = props.error.as_ref();
     field(Label { words: &props.label, id: &props.id, hint, error }, control)
 }
 
@@ -102,7 +103,8 @@ pub struct SelectProps {
 pub fn Select(props: &SelectProps) -> Html {
     let element = use_node_ref();
     {
-        let (element, value) = (element.clone(), props.value.clone());
+        let element = element.clone();
+        let value = props.value.clone();
         use_effect(move || element::choose(&element, &value));
     }
     let onchange = props.onchange.reform(|event: Event| element::value(&event));
@@ -110,7 +112,7 @@ pub fn Select(props: &SelectProps) -> Html {
     html! {
         <select class="input" ref={element} id={props.id.clone()} {onchange}
             aria-describedby={props.described_by.clone()} data-testid={props.testid.clone()}>
-            if let Some(words) = props.otherwise.as_ref().filter(|_| !is_known) {
+            if let (false, Some(words)) = (is_known, &props.otherwise) {
                 <option key="" value={props.value.clone()} disabled=true>{ words }</option>
             }
             { for props.options.iter().map(|(value, label)| html! {

@@ -122,7 +122,8 @@ mod tests {
             let setup = Setup { strategy, ..Setup::default() }.with(Field::Arity, arity);
             gossip_fields(&setup).contains(&Field::Arity)
         };
-        assert!(shows(Strategy::Tree, "2") && shows(Strategy::Hybrid, "many"));
+        assert!(shows(Strategy::Tree, "2"));
+        assert!(shows(Strategy::Hybrid, "many"));
         assert!(
             ![Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]
                 .iter()

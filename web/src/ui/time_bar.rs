@@ -16,16 +16,57 @@ pub enum Step {
     Round,
 }
 
-/// A button that steps playback forwards or backwards, given as its label, icon, keyboard shortcut and
-/// `data-testid`.
-pub type StepButton = (&'static str, IconName, &'static str, &'static str);
+/// The appearance of a button that moves the playback position.
+#[derive(Clone, Copy, Debug)]
+pub struct StepButton {
+    pub label: &'static str,
+    pub icon: IconName,
+    pub shortcut: &'static str,
+    pub testid: &'static str,
+}
+
+/// A step button with its state and action.
+#[derive(Debug)]
+pub struct StepControl {
+    pub button: StepButton,
+    pub is_enabled: bool,
+    pub onclick: Callback<()>,
+}
+
+/// The appearance of the button that plays and pauses.
+#[derive(Debug)]
+pub struct PlayButton {
+    pub label: &'static str,
+    pub icon: IconName,
+    pub kind: ButtonKind,
+}
 
 const STEPS: [(Step, StepButton); 5] = [
-    (Step::Start, ("Go to the start", IconName::First, "g", "to-start")),
-    (Step::BackRound, ("Previous round", IconName::RoundBack, "[", "back-round")),
-    (Step::BackEvent, ("Previous event", IconName::StepBack, ",", "back-event")),
-    (Step::Event, ("Next event", IconName::Step, ".", "step-event")),
-    (Step::Round, ("Next round", IconName::Round, "]", "step-round")),
+    (
+        Step::Start,
+        StepButton { label: "Go to the start", icon: IconName::First, shortcut: "g", testid: "to-start" },
+    ),
+    (
+        Step::BackRound,
+        StepButton {
+            label: "Previous round",
+            icon: IconName::RoundBack,
+            shortcut: "[",
+            testid: "back-round",
+        },
+    ),
+    (
+        Step::BackEvent,
+        StepButton { label: "Previous event", icon: IconName::StepBack, shortcut: ",", testid: "back-event" },
+    ),
+    (
+        Step::Event,
+        StepButton { label: "Next event", icon: IconName::Step, shortcut: ".", testid: "step-event" },
+    ),
+    (
+        Step::Round,
+        StepButton { label: "Next round", icon: IconName::Round, shortcut: "]", testid: "step-round" },
+    ),
 ];
 
 #[derive(Debug)]
@@ -38,7 +79,7 @@ pub struct TimeBar {
     /// bar.
     pub scale: Html,
     /// The label, icon and style of the play or pause button.
-    pub play: (&'static str, IconName, ButtonKind),
+    pub play: PlayButton,
     pub on_play: Callback<()>,
     pub clock: Html,
     pub shows_steps: bool,
@@ -48,7 +89,7 @@ pub struct TimeBar {
     pub on_step: Callback<Step>,
     /// Buttons to show after the standard buttons that step through time. Each comes with whether it is
     /// enabled and its click handler.
-    pub more_steps: Vec<(StepButton, bool, Callback<()>)>,
+    pub more_steps: Vec<StepControl>,
     /// Additional controls to show at the right end of the playback bar.
     pub controls: Html,
 }
@@ -57,14 +98,15 @@ impl TimeBar {
     pub fn html(self) -> Html {
         let id = |name: &str| [self.prefix, name].concat();
         let steps = STEPS.into_iter().map(|(step, button)| {
-            let is_possible =
+            let is_enabled =
                 if matches!(step, Step::Event | Step::Round) { self.can_go_on } else { self.can_go_back };
-            (button, is_possible, self.on_step.reform(move |()| step))
+            StepControl { button, is_enabled, onclick: self.on_step.reform(move |()| step) }
         });
-        let steps = steps.chain(self.more_steps).map(|((label, icon, shortcut, name), is_possible, onclick)| {
-            html! { <Button {label} {icon} icon_only=true {shortcut} testid={id(name)} idle={!is_possible} {onclick} /> }
+        let steps = steps.chain(self.more_steps).map(|StepControl { button, is_enabled, onclick }| {
+            let StepButton { label, icon, shortcut, testid: name } = button;
+            html! { <Button {label} {icon} icon_only=true {shortcut} testid={id(name)} idle={!is_enabled} {onclick} /> }
         });
-        let (label, icon, kind) = self.play;
+        let PlayButton { label, icon, kind } = self.play;
         html! {
             <section class="timebar" aria-label="Timeline" data-testid={id("time")} data-time={self.state}>
                 { self.scale }

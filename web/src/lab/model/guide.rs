@@ -23,7 +23,8 @@ pub(crate) fn guide(sim: &Simulation) -> Option<String> {
     }
     let has_crashed = done.iter().any(|operation| matches!(operation, Operation::Crash(_)));
     let was_cut = done.iter().any(|operation| matches!(operation, Operation::Cut(_)));
-    let (spread, is_complete) = (&sim.viewer.latest.spread, sim.viewer.latest.spread.complete_us.is_some());
+    let spread = &sim.viewer.latest.spread;
+    let is_complete = sim.viewer.latest.spread.complete_us.is_some();
     Some(match done.last()? {
         Operation::Write { node: 0, .. } if done.len() == 1 && !is_complete => {
             let then = match sim.viewer.strategy() {

@@ -126,15 +126,14 @@ mod tests {
         let (mut sim, _) = Simulation::new();
         assert_eq!(any_action(&key("o"), &sim), Some(Action::PromptOther(faults::named("cut-one-way"))));
         sim.dispatch(Action::PromptOther(faults::named("cut-one-way")));
-        assert!(sim.form.between.is_none() && sim.viewer.refused.is_some(), "no node is selected");
+        assert!(sim.form.between.is_none(), "no node is selected");
+        assert!(sim.viewer.refused.is_some(), "no node is selected");
         sim.dispatch(ViewAction::Select(Some(3)));
         assert_eq!(sim.dispatch(Action::PromptOther(faults::named("cut-one-way"))), []);
         sim.dispatch(Action::Other("n3".into()));
         assert_eq!(sim.dispatch(Action::OtherNamed), []);
-        assert!(
-            sim.viewer.refused.is_some() && sim.form.between.is_some(),
-            "the same node is rejected, and the prompt stays"
-        );
+        assert!(sim.viewer.refused.is_some(), "the same node is rejected, and the prompt stays");
+        assert!(sim.form.between.is_some(), "the same node is rejected, and the prompt stays");
         sim.dispatch(Action::Other("n7".into()));
         assert_eq!(sim.dispatch(Action::OtherNamed).len(), 1);
         assert_eq!(sim.form.between, None);

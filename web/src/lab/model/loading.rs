@@ -23,7 +23,8 @@ impl Simulation {
     /// Returns the initial settings and the preset name of the current simulation, which a shared URL needs
     /// to reproduce it.
     pub fn recipe(&self) -> Recipe {
-        let (setup, preset) = (self.settings.initial.clone(), self.origin.preset.to_owned());
+        let setup = self.settings.initial.clone();
+        let preset = self.origin.preset.to_owned();
         Recipe { setup, preset, model_of: self.origin.model_of.clone() }
     }
 
@@ -36,9 +37,12 @@ impl Simulation {
         self.origin.own_name = OWN.to_owned();
         self.settings.changed =
             presets::find(self.origin.preset).is_some_and(|preset| preset.setup != shared.recipe.setup);
-        (self.settings.setup, self.origin.model_of) = (shared.recipe.setup, shared.recipe.model_of);
-        (self.origin.script, self.origin.script_is_exact) = (shared.acts, true);
-        (self.viewer.selection.node, self.viewer.display.view_kind_is_own) = (None, false);
+        self.settings.setup = shared.recipe.setup;
+        self.origin.model_of = shared.recipe.model_of;
+        self.origin.script = shared.acts;
+        self.origin.script_is_exact = true;
+        self.viewer.selection.node = None;
+        self.viewer.display.view_kind_is_own = false;
         let commands = self.start();
         self.linked_run = Some(self.viewer.run);
         if shared.at_us > 0 {
@@ -56,25 +60,33 @@ impl Simulation {
 
     /// Loads a preset's cluster settings and scripted operations.
     pub(super) fn load(&mut self, preset: &presets::Preset) {
-        (self.origin.preset, self.settings.setup, self.origin.script) =
-            (preset.name, preset.setup.clone(), preset.script.clone());
-        (self.settings.changed, self.origin.model_of, self.origin.script_is_exact) = (false, None, false);
-        (self.viewer.selection.node, self.link_note) = (None, None);
-        (self.viewer.playback.speed, self.viewer.display.view_kind_is_own) = (preset.speed, false);
+        self.origin.preset = preset.name;
+        self.settings.setup = preset.setup.clone();
+        self.origin.script = preset.script.clone();
+        self.settings.changed = false;
+        self.origin.model_of = None;
+        self.origin.script_is_exact = false;
+        self.viewer.selection.node = None;
+        self.link_note = None;
+        self.viewer.playback.speed = preset.speed;
+        self.viewer.display.view_kind_is_own = false;
     }
 
     /// Loads a cluster that another dashboard section has passed to the Lab. The run is paused at its start.
     pub(crate) fn take_over(&mut self, handoff: Handoff) -> Vec<Command> {
-        (self.origin.preset, self.settings.setup, self.origin.script) = ("", handoff.setup, handoff.script);
-        (self.origin.own_name, self.origin.model_of) = (handoff.name, handoff.model_of);
-        (self.settings.changed, self.origin.script_is_exact) = (false, false);
+        self.origin.preset = "";
+        self.settings.setup = handoff.setup;
+        self.origin.script = handoff.script;
+        self.origin.own_name = handoff.name;
+        self.origin.model_of = handoff.model_of;
+        self.settings.changed = false;
+        self.origin.script_is_exact = false;
         // Enable slow motion, because messages between nearby machines are too fast to see.
-        (
-            self.viewer.selection.node,
-            self.viewer.display.view_kind_is_own,
-            self.viewer.playback.slow_motion,
-        ) = (None, false, true);
-        (self.link_note, self.viewer.playback.speed) = (None, REAL_TIME);
+        self.viewer.selection.node = None;
+        self.viewer.display.view_kind_is_own = false;
+        self.viewer.playback.slow_motion = true;
+        self.link_note = None;
+        self.viewer.playback.speed = REAL_TIME;
         self.start()
     }
 

@@ -16,7 +16,8 @@ impl Simulation {
     }
 
     pub(super) fn perform_all(&mut self, operations: Vec<Operation>) -> Vec<Command> {
-        (self.viewer.refused, self.viewer.playback.seeking_link) = (None, false);
+        self.viewer.refused = None;
+        self.viewer.playback.seeking_link = false;
         self.link_note = None;
         vec![SimCommand::Do { operations }.into()]
     }
@@ -38,7 +39,8 @@ impl Simulation {
             }
             (QuickAction::Crash, Some(node)) => self.perform(Operation::Crash(node)),
             (QuickAction::Write, Some(node)) => {
-                let (key, value) = (self.form.key.clone(), self.form.value.clone());
+                let key = self.form.key.clone();
+                let value = self.form.value.clone();
                 self.form.propose();
                 // The tree view always draws the broadcast tree for a write by the first node. This write can
                 // start at any node, so switch to the view that shows its actual route.
@@ -97,8 +99,9 @@ impl Simulation {
             return self.prompt_selection();
         }
         if is_up {
-            (self.form.between, self.viewer.display.side, self.viewer.refused) =
-                (Some(what), Side::Chosen, None);
+            self.form.between = Some(what);
+            self.viewer.display.side = Side::Chosen;
+            self.viewer.refused = None;
         } else {
             self.viewer.refused = Some("The selected node is not running. Restart it first.".to_owned());
         }
@@ -131,7 +134,7 @@ impl Simulation {
         let is_numbered = self.viewer.scenario().is_some_and(|scenario| scenario.names.is_empty());
         let number = || text.trim_start_matches('n').parse().ok().filter(|node| *node < self.viewer.nodes());
         let named = (0..self.viewer.nodes()).find(|node| self.viewer.display_name(*node) == text);
-        named.or_else(|| number().filter(|_| is_numbered))
+        if is_numbered { named.or_else(number) } else { named }
     }
 
     /// Drops the selected node's next in-flight message.
@@ -158,7 +161,8 @@ impl Simulation {
     }
 
     pub(crate) fn write(&mut self) -> Vec<Command> {
-        let (key, value) = (self.form.key.clone(), self.form.value.clone());
+        let key = self.form.key.clone();
+        let value = self.form.value.clone();
         let commands =
             self.at_selected(|node| Operation::Write { node, key: key.clone(), value: value.clone() });
         if !commands.is_empty() {

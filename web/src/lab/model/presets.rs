@@ -107,7 +107,8 @@ fn node_of(operation: &Operation) -> Option<u32> {
 
 /// Creates a preset with the default view and speed.
 fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset {
-    let (setup, script) = (Setup::default(), Vec::new());
+    let setup = Setup::default();
+    let script = Vec::new();
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
 
@@ -334,8 +335,8 @@ fn thousand() -> Preset {
 mod tests {
     use super::*;
     use crate::protocol::{
-        Frame, MatrixCell, PlaybackCommand, Report, ReportOptions, Request, SimCommand, Text, ViewData,
-        ViewRequest,
+        Arrival, Frame, MatrixCell, PlaybackCommand, Report, ReportOptions, Request, SimCommand, Text,
+        ViewData, ViewRequest,
     };
     use crate::worker::simulation::worker::SimWorker;
     use rumormill_core::Status;
@@ -364,7 +365,8 @@ mod tests {
             assert_eq!(find(preset.name), Some(preset));
             let acts = preset.script.len();
             let frame = played(preset.clone(), 3);
-            assert!(frame.refused.is_none() && !frame.done.is_empty(), "{}", preset.name);
+            assert!(frame.refused.is_none(), "{}", preset.name);
+            assert!(!frame.done.is_empty(), "{}", preset.name);
             assert!(frame.done.len() <= acts);
         }
     }
@@ -413,10 +415,10 @@ mod tests {
             1
         );
         let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.learned);
-        assert_eq!(learned(&mut run), Some((2_100_000, 1)));
+        assert_eq!(learned(&mut run), Some(Arrival { at_us: 2_100_000, hops: 1 }));
         let mut moved = ocean();
         moved.script.push((1_900_000, Operation::Move { node: 5, away_us: 300_000, degrees: 0 }));
-        assert_eq!(learned(&mut Watched::new(moved)), Some((2_400_000, 1)));
+        assert_eq!(learned(&mut Watched::new(moved)), Some(Arrival { at_us: 2_400_000, hops: 1 }));
     }
 
     /// Returns the number of nodes whose member list shows node `of` with `status`.
@@ -452,10 +454,12 @@ mod tests {
     #[test]
     fn partition_diverges_until_heal_and_keeps_increments() {
         let mut run = Watched::new(partition());
-        let (one, other) = (value(&run.at(8_000, 3)), value(&run.at(8_100, 30)));
+        let one = value(&run.at(8_000, 3));
+        let other = value(&run.at(8_100, 30));
         assert_eq!((one.as_str(), other.as_str()), ("\"red\"", "\"blue\""));
         let healed = run.at(25_000, 3);
-        assert!(healed.spread.converged && !healed.spread.cut);
+        assert!(healed.spread.converged);
+        assert!(!healed.spread.cut);
         let entries = &text(&healed)
             .node
             .as_ref()
@@ -501,7 +505,8 @@ mod tests {
         let mut run = Watched::new(conflict());
         for (at_ms, node) in [(4_000, 0), (4_010, 12), (4_020, 19)] {
             let kept = value(&run.at(at_ms, node));
-            assert!(kept.contains("ada") && kept.contains("bob"), "{kept}");
+            assert!(kept.contains("ada"), "{kept}");
+            assert!(kept.contains("bob"), "{kept}");
         }
         assert_eq!(value(&run.at(9_000, 12)), "\"eve\"");
     }
@@ -509,13 +514,15 @@ mod tests {
     #[test]
     fn false_suspicion_is_refuted_in_time() {
         let mut run = Watched::new(suspicion());
-        let (mut suspected, mut down) = (0, 0);
+        let mut suspected = 0;
+        let mut down = 0;
         for step in 1..=60 {
             let frame = run.at(2_000 + step * 100, 0);
             suspected = suspected.max(believing(&frame, 12, Status::Suspect));
             down += believing(&frame, 12, Status::Down);
         }
-        assert!(suspected > 0 && down == 0, "{suspected} suspected it, {down} marked it down");
+        assert!(suspected > 0, "{suspected} suspected it, {down} marked it down");
+        assert!(down == 0, "{suspected} suspected it, {down} marked it down");
         let end = run.at(12_000, 12);
         assert_eq!(believing(&end, 12, Status::Alive), 20);
         let inside =

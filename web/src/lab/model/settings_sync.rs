@@ -32,7 +32,8 @@ impl Simulation {
         if (scenario.tuning, scenario.network) == (tuning, network) {
             return;
         }
-        (scenario.tuning, scenario.network) = (tuning, network);
+        scenario.tuning = tuning;
+        scenario.network = network;
         // If the user entered these settings earlier, restore the text exactly as it was typed. Settings from
         // a script or a shared URL were never typed, so generate the field values for them.
         let typed = self.settings.history.of(tuning, network).cloned();

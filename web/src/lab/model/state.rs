@@ -207,8 +207,9 @@ impl Simulation {
     /// Plays a simulation that was opened from a shared URL from its start to the time stored in that URL,
     /// instead of jumping there.
     pub fn play_link(&mut self) {
-        (self.viewer.playback.playing, self.viewer.playback.slow_motion, self.viewer.playback.speed) =
-            (true, true, REAL_TIME);
+        self.viewer.playback.playing = true;
+        self.viewer.playback.slow_motion = true;
+        self.viewer.playback.speed = REAL_TIME;
         self.viewer.playback.stops_us = self.viewer.playback.seek_us.take();
     }
 }

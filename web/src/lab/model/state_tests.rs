@@ -122,10 +122,8 @@ fn guide_advances_with_each_action() {
     assert_eq!(text_of(None, 1_000_000), "All 50 nodes have the write after 2 hops. Now crash a node.");
     assert!(text_of(Some(QuickAction::Crash), 2_000_000).contains("is down. Now write"));
     let words = text_of(Some(QuickAction::Write), 9_000_000);
-    assert!(
-        words.starts_with("All 49 nodes have the write") && words.ends_with("Now partition the network."),
-        "{words}"
-    );
+    assert!(words.starts_with("All 49 nodes have the write"), "{words}");
+    assert!(words.ends_with("Now partition the network."), "{words}");
     assert!(text_of(Some(QuickAction::Cut), 10_000_000).ends_with("Now write a value."));
     assert_eq!(
         text_of(Some(QuickAction::Write), 11_000_000),
@@ -141,7 +139,8 @@ fn guide_advances_with_each_action() {
 #[test]
 fn run_starts_paused() {
     let pair = Pair::new();
-    assert!(!pair.sim.viewer.playback.playing && pair.sim.viewer.is_fresh());
+    assert!(!pair.sim.viewer.playback.playing);
+    assert!(pair.sim.viewer.is_fresh());
     assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.spread.up), (0, 50));
     assert_eq!(pair.sim.viewer.cluster_status(), ClusterStatus::Quiet);
 }
@@ -184,10 +183,12 @@ fn running_cluster_applies_runtime_settings() {
     assert_eq!((pair.sim.viewer.run, pair.sim.viewer.tree()), (run, None));
     assert!(!pair.sim.wants_new_run());
     pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, "7".into())));
-    assert!(pair.sim.wants_new_run() && pair.sim.viewer.run == run);
+    assert!(pair.sim.wants_new_run());
+    assert!(pair.sim.viewer.run == run);
     pair.dispatch(Action::NewRun);
     assert_eq!((pair.sim.viewer.nodes(), pair.sim.viewer.latest.now_us), (7, 0));
-    assert!(!pair.sim.wants_new_run() && !pair.sim.viewer.latest.log.has_any(u64::MAX));
+    assert!(!pair.sim.wants_new_run());
+    assert!(!pair.sim.viewer.latest.log.has_any(u64::MAX));
 }
 
 #[test]
@@ -358,7 +359,8 @@ fn log_size_is_bounded() {
     assert!((LINES_MAX..=2 * LINES_MAX).contains(&pair.sim.viewer.shown_lines(usize::MAX).len()));
     let shown = pair.sim.viewer.shown_lines(300);
     let numbers: Vec<u64> = shown.iter().map(|line| line.number).collect();
-    assert!(numbers.len() == 300 && numbers.is_sorted_by(|a, b| a > b));
+    assert!(numbers.len() == 300);
+    assert!(numbers.is_sorted_by(|a, b| a > b));
 }
 
 #[test]
@@ -383,8 +385,8 @@ fn table_requests_visible_rows() {
 fn seeking_back_keeps_later_history() {
     let mut pair = Pair::new();
     pair.play(6);
-    let (lines, samples) =
-        (pair.sim.viewer.shown_lines(usize::MAX), pair.sim.viewer.latest.series.samples().len());
+    let lines = pair.sim.viewer.shown_lines(usize::MAX);
+    let samples = pair.sim.viewer.latest.series.samples().len();
     pair.dispatch(ViewAction::Seek(2_000_000));
     assert_eq!(
         (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.end_us, pair.sim.viewer.playback.goal_us),
@@ -485,16 +487,15 @@ fn next_message_of_node_can_be_dropped() {
             pair.execute(commands);
         }
     }
+    assert!(flights > 0);
     assert!(
-        flights > 0
-            && pair
-                .sim
-                .viewer
-                .latest
-                .series
-                .operations()
-                .iter()
-                .any(|(_, operation)| matches!(operation, Operation::Drop(_)))
+        pair.sim
+            .viewer
+            .latest
+            .series
+            .operations()
+            .iter()
+            .any(|(_, operation)| matches!(operation, Operation::Drop(_)))
     );
 }
 
@@ -551,7 +552,8 @@ fn setup_survives_operation_limit() {
 #[test]
 fn branch_switch_completes_on_slow_machine() {
     let (sim, commands) = Simulation::new();
-    let (tick_ms, now_ms) = (Rc::new(Cell::new(0.0)), Cell::new(0.0));
+    let tick_ms = Rc::new(Cell::new(0.0));
+    let now_ms = Cell::new(0.0);
     let by_ms = Rc::clone(&tick_ms);
     let machine = SimWorker::new(move || {
         now_ms.set(now_ms.get() + by_ms.get());
@@ -595,7 +597,8 @@ fn link_reproduces_run_with_setting_changes() {
     while other.sim.viewer.latest.now_us < pair.sim.viewer.latest.now_us {
         other.execute(vec![PlaybackCommand::Advance { to_us: pair.sim.viewer.latest.now_us }.into()]);
     }
-    assert!(!other.sim.viewer.playback.playing && other.sim.linked_run == Some(other.sim.viewer.run));
+    assert!(!other.sim.viewer.playback.playing);
+    assert!(other.sim.linked_run == Some(other.sim.viewer.run));
     assert_eq!(
         other.sim.link_note,
         Some(LinkNote::Opened(pair.sim.viewer.latest.series.operations().len() + 1))
@@ -638,7 +641,8 @@ fn linked_run_shows_settings_at_link_time() {
         (pair.sim.viewer.latest.now_us, pair.sim.settings.setup.clone(), scenario.tuning, scenario.network)
     };
     assert_eq!(shown(&other), shown(&pair));
-    assert!(!other.sim.viewer.playback.seeking_link && other.sim.recipe() == pair.sim.recipe());
+    assert!(!other.sim.viewer.playback.seeking_link);
+    assert!(other.sim.recipe() == pair.sim.recipe());
     // Once the simulation in the shared URL has been restored, the settings panel must keep the user's own
     // edits again.
     other.dispatch(Action::Edit(Edit::Strategy(Strategy::Tree)));

@@ -81,9 +81,11 @@ impl Simulation {
         };
         let Scene { view_kind, speed, .. } = SCENES[scene];
         let mut commands = if continues_run { Vec::new() } else { self.catch_up(scene) };
-        (self.viewer.display.view_kind, self.viewer.display.view_kind_is_own, self.viewer.playback.speed) =
-            (view_kind, true, speed);
-        (self.viewer.selection.write, self.viewer.display.side) = (None, Side::Home);
+        self.viewer.display.view_kind = view_kind;
+        self.viewer.display.view_kind_is_own = true;
+        self.viewer.playback.speed = speed;
+        self.viewer.selection.write = None;
+        self.viewer.display.side = Side::Home;
         self.story = Some(Story { scene, phase: Phase::CatchingUp, took_before_us: 0 });
         commands.extend(self.viewer.select(None));
         commands
@@ -98,10 +100,12 @@ impl Simulation {
             .clone()
             .flat_map(|scene| (scene.operations)().into_iter().map(|what| (scene.at_ms * 1_000, what)));
         self.load(&presets::all()[0]);
-        (self.settings.setup.strategy, self.origin.script, self.origin.script_is_exact) =
-            (cluster.strategy, script.collect(), true);
+        self.settings.setup.strategy = cluster.strategy;
+        self.origin.script = script.collect();
+        self.origin.script_is_exact = true;
         self.settings.setup = self.settings.setup.clone().with(Field::Nodes, cluster.nodes.to_string());
-        (self.settings.changed, self.viewer.playback.slow_motion) = (cluster != DEFAULT_CLUSTER, false);
+        self.settings.changed = cluster != DEFAULT_CLUSTER;
+        self.viewer.playback.slow_motion = false;
         let commands = self.start();
         let later = before.map(|before| before.at_ms).find(|before_ms| *before_ms > at_ms);
         self.viewer.seek(later.map_or(at_ms * 1_000, |at_ms| at_ms * 1_000 + RESULT_US));
@@ -111,12 +115,15 @@ impl Simulation {
     /// Moves the current scene to its next phase after a worker report. Returns the commands to send, or
     /// `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
-        let mut story = self.story.filter(|_| {
-            self.viewer.latest.run == self.viewer.run
-                && self.viewer.playback.seek_us.or(self.viewer.playback.goal_us).is_none()
-        })?;
-        let (scene, done) = (&SCENES[story.scene], self.viewer.done().count());
-        let (operations, mut commands) = ((scene.operations)(), self.viewer.request_report());
+        let mut story = self.story?;
+        let is_seeking = self.viewer.playback.seek_us.is_some() || self.viewer.playback.goal_us.is_some();
+        if is_seeking || self.viewer.latest.run != self.viewer.run {
+            return None;
+        }
+        let scene = &SCENES[story.scene];
+        let done = self.viewer.done().count();
+        let operations = (scene.operations)();
+        let mut commands = self.viewer.request_report();
         story.phase = match story.phase {
             Phase::CatchingUp if operations.is_empty() => Phase::Acting(done),
             Phase::CatchingUp => {

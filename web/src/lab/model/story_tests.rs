@@ -78,9 +78,11 @@ fn captions_match_simulated_run() {
     );
     let before_us = took_us(&pair.sim);
     assert!(go(pair, Move::Next).contains(&format!("instead of {}.", span(before_us))));
-    assert!(took_us(&pair.sim) < before_us && pair.sim.viewer.latest.branches.len() == 2);
+    assert!(took_us(&pair.sim) < before_us);
+    assert!(pair.sim.viewer.latest.branches.len() == 2);
     go(pair, Move::Next);
-    assert!(took_us(&pair.sim) > 2_000_000 && pair.sim.story_step() == Some(STEPS));
+    assert!(took_us(&pair.sim) > 2_000_000);
+    assert!(pair.sim.story_step() == Some(STEPS));
     pair.dispatch(Action::Story(Move::Close));
     assert_eq!(
         pair.sim.settings.setup.strategy,
@@ -91,7 +93,8 @@ fn captions_match_simulated_run() {
 
 #[test]
 fn linked_step_matches_sequential_playback() {
-    let (mut walked, mut step) = (Pair::new(), 0);
+    let mut walked = Pair::new();
+    let mut step = 0;
     for movement in [Move::To(1)].into_iter().chain([Move::Next; SCENES.len() - 1]) {
         let caption = go(&mut walked, movement);
         if walked.sim.story_step() > Some(step) {

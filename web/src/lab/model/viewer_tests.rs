@@ -103,7 +103,9 @@ fn large_cluster_shows_subset_of_lanes() {
 
 #[test]
 fn dragged_node_stays_at_drop_position() {
-    let (mut pair, size, far) = (Pair::new(), (900.0, 600.0), Point::new(820.0, 70.0));
+    let mut pair = Pair::new();
+    let size = (900.0, 600.0);
+    let far = Point::new(820.0, 70.0);
     pair.dispatch(Action::Do(crate::protocol::operation::even_zones(2, 50)));
     pair.play_to(100_000);
     let (discs, before) = pair.sim.viewer.zones(None).lay_out(size);

@@ -32,7 +32,8 @@ pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
 
 /// Renders the selector for the number of zones.
 pub(crate) fn zones(sim: &Simulation, on: &Callback<Action>) -> Html {
-    let (nodes, count) = (sim.viewer.nodes(), sim.viewer.zone_count());
+    let nodes = sim.viewer.nodes();
+    let count = sim.viewer.zone_count();
     let options =
         [1, 2, 3, 4].map(|count| (count.to_string().into(), counted(count, "zone", "zones").into())).to_vec();
     html! {

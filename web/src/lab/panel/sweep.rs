@@ -113,7 +113,8 @@ impl Component for Sweep {
 
 impl Sweep {
     fn fail(&mut self, why: String) {
-        (self.failed, self.on) = (Some(why), false);
+        self.failed = Some(why);
+        self.on = false;
     }
 
     /// Assigns simulation runs to idle workers, unless the background simulations are paused. Two CPU cores
@@ -149,13 +150,13 @@ impl Sweep {
                 false => Html::default(),
             };
         };
-        let seed = band.worst_run.0;
+        let seed = band.worst_run.seed;
         let onclick = ctx.props().on_open.reform(move |()| seed);
         html! {
             <>
                 <span data-testid="sweep-words"><i class="key key-band"></i>{ in_words(band) }{ rest }</span>
                 <Button label="Worst run" kind={ButtonKind::Quiet} testid="sweep-unluckiest" {onclick}
-                    title={format!("Open the worst run, seed {seed}: {}", band.worst_run.1.map_or("incomplete".to_owned(), span))} />
+                    title={format!("Open the worst run, seed {seed}: {}", band.worst_run.took_us.map_or("incomplete".to_owned(), span))} />
             </>
         }
     }

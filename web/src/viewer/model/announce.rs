@@ -52,9 +52,9 @@ pub fn announcement(view: &Viewer, words: String) -> String {
     let words = spoken_status(view, words);
     let is_switched =
         view.is_fresh() && view.display.view_kind == ViewKind::Grid && !view.display.view_kind_is_own;
-    match view.caption(0).filter(|_| is_switched) {
-        Some(caption) => format!("{words}. {caption}"),
-        None => words,
+    match view.caption(0) {
+        Some(caption) if is_switched => format!("{words}. {caption}"),
+        _ => words,
     }
 }
 
@@ -90,7 +90,8 @@ mod tests {
         let scenario = Setup::default().scenario().expect("the default setup is valid");
         let mut view = Viewer { source: Some(Source::Simulation(Box::new(scenario))), ..Viewer::default() };
         let text_of = |view: &Viewer| spoken_status(view, status(view).1);
-        (view.latest.run, view.latest.spread.up) = (view.run, 100);
+        view.latest.run = view.run;
+        view.latest.spread.up = 100;
         assert_eq!(text_of(&view), "No writes yet");
         view.latest.now_us = 6_400_000;
         view.latest.spread = Spread {
@@ -104,8 +105,10 @@ mod tests {
         assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write");
         view.latest.suspect = view.name(12).map(|id| (id, 3));
         assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
-        (view.latest.spread.informed, view.latest.spread.converged) = (100, true);
-        (view.latest.spread.complete_us, view.latest.suspect) = (Some(7_100_000), None);
+        view.latest.spread.informed = 100;
+        view.latest.spread.converged = true;
+        view.latest.spread.complete_us = Some(7_100_000);
+        view.latest.suspect = None;
         view.latest.now_us = 60_000_000;
         assert_eq!(text_of(&view), "Round 7: 100 of 100 have the write. Converged, 100 of 100");
     }

@@ -54,7 +54,8 @@ impl Viewer {
         self.latest.end_us = frame.end_us;
         let mut needs_render = !frame.done.is_empty() || frame.turned_us.is_some();
         if let Some(course) = frame.course.take() {
-            (self.latest.branches, self.latest.branch) = (course.branches, course.current);
+            self.latest.branches = course.branches;
+            self.latest.branch = course.current;
             self.latest.log.switch_branch(self.latest.branch, &self.latest.branches);
             self.latest.series = Series::default();
             self.latest.series.extend(&course.samples, &course.done);

@@ -40,7 +40,8 @@ impl Viewer {
             ViewAction::SelectBy(steps) => return self.select_by(steps),
             ViewAction::SelectByRows(rows) => return self.select_by(rows * i64::from(self.display.stride)),
             ViewAction::ViewKind(view_kind) => {
-                (self.display.view_kind, self.display.view_kind_is_own) = (view_kind, true);
+                self.display.view_kind = view_kind;
+                self.display.view_kind_is_own = true;
                 return self.request_report();
             }
             ViewAction::ViewQuery(view_query) => return self.apply_query(view_query),
@@ -57,7 +58,8 @@ impl Viewer {
                 return self.dispatch(ViewAction::Message(from.map(|from| MessageRef::Number(from, number))));
             }
             ViewAction::Message(message) => {
-                (self.selection.message, self.selection.message_line) = (message, None);
+                self.selection.message = message;
+                self.selection.message_line = None;
                 if message.is_some() {
                     self.display.side = Side::Chosen;
                 } else if self.selection.node.is_none() {
@@ -71,8 +73,10 @@ impl Viewer {
             ViewAction::Beliefs(beliefs) => self.display.beliefs = beliefs,
             ViewAction::Filter(edit) => self.display.filter.edit(edit),
             ViewAction::OnlySelected(only) => {
-                self.display.filter.node =
-                    self.selection.node.filter(|_| only).and_then(|node| self.name(node));
+                self.display.filter.node = match self.selection.node {
+                    Some(node) if only => self.name(node),
+                    _ => None,
+                };
             }
             ViewAction::Page(page) => {
                 self.display.page = page.min(self.pages().saturating_sub(1));
@@ -94,7 +98,8 @@ impl Viewer {
 
     /// Starts playing a new run, skipping ahead to the simulated time `from_us`.
     pub fn play_from(&mut self, from_us: u64) {
-        (self.playback.playing, self.playback.goal_us) = (self.has_run(), (from_us > 0).then_some(from_us));
+        self.playback.playing = self.has_run();
+        self.playback.goal_us = (from_us > 0).then_some(from_us);
     }
 
     pub(crate) fn seek(&mut self, to_us: u64) {

@@ -49,7 +49,8 @@ impl Log {
     /// Records a seek to `at_us`. The worker then sends the events from that time again.
     pub fn on_seek(&mut self, at_us: u64) {
         if let Some(branch_log) = self.branch_logs.get_mut(self.branch) {
-            (branch_log.received_us, branch_log.follows_seek) = (at_us, true);
+            branch_log.received_us = at_us;
+            branch_log.follows_seek = true;
         }
     }
 
@@ -72,13 +73,15 @@ impl Log {
             }
             replace(known, branch_log.received_us, now_us, new);
         }
-        (branch_log.received_us, branch_log.follows_seek) = (now_us, false);
+        branch_log.received_us = now_us;
+        branch_log.follows_seek = false;
     }
 
     /// Returns up to `count` log entries that match `filter` and are not later than `now_us`, newest first.
     pub fn newest(&self, filter: &Filter, now_us: u64, count: usize) -> Vec<Line> {
         let Some(branch_log) = self.branch_logs.get(self.branch) else { return Vec::new() };
-        let (highlights, others) = (upto(&branch_log.highlights, now_us), upto(&branch_log.others, now_us));
+        let highlights = upto(&branch_log.highlights, now_us);
+        let others = upto(&branch_log.others, now_us);
         if *filter == Filter::default() {
             return merge_repeated(highlights.iter(), count);
         }
@@ -167,7 +170,8 @@ mod tests {
 
     #[test]
     fn seeking_to_event_does_not_duplicate_it() {
-        let (mut log, added) = (Log::default(), line(0, Topic::Change, "a"));
+        let mut log = Log::default();
+        let added = line(0, Topic::Change, "a");
         log.take(vec![added.clone()], 0);
         log.take(vec![added.clone()], 0);
         assert_eq!(words(&log, 0), "aa", "both identical events are kept");

@@ -123,7 +123,8 @@ mod tests {
     fn speed_is_independent_of_frame_rate() {
         for frame_ms in [4.0, 16.7, 33.0] {
             let mut pace = Pace::default();
-            let (mut now_us, mut real_ms) = (0, 0.0);
+            let mut now_us = 0;
+            let mut real_ms = 0.0;
             pace.frame(real_ms, Some(0.01));
             while real_ms < 10_000.0 {
                 real_ms += frame_ms;

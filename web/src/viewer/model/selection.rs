@@ -11,7 +11,8 @@ impl Viewer {
     pub(crate) fn select(&mut self, node: Option<u32>) -> Vec<Command> {
         self.selection.node = node.filter(|node| *node < self.nodes());
         self.display.beliefs &= self.selection.node.is_some();
-        (self.selection.message, self.selection.message_line) = (None, None);
+        self.selection.message = None;
+        self.selection.message_line = None;
         if self.display.filter.node.is_some() {
             self.display.filter.node = self.selection.node.and_then(|node| self.name(node));
         }
@@ -41,7 +42,8 @@ impl Viewer {
     pub(crate) fn apply_query(&mut self, view_query: ViewQuery) -> Vec<Command> {
         let view_kind = view_query.view_kind.unwrap_or_default();
         if view_kind != self.display.view_kind {
-            (self.display.view_kind, self.display.view_kind_is_own) = (view_kind, true);
+            self.display.view_kind = view_kind;
+            self.display.view_kind_is_own = true;
         }
         self.selection.write = view_query.write;
         if view_query.selected != self.selection.node {

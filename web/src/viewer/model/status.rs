@@ -55,7 +55,8 @@ impl ClusterStatus {
     }
 
     fn words_of(self, spread: &Spread) -> String {
-        let (informed, up) = (group(u64::from(spread.informed)), group(u64::from(spread.up)));
+        let informed = group(u64::from(spread.informed));
+        let up = group(u64::from(spread.up));
         match self {
             Self::Nothing => "No run".to_owned(),
             Self::Starting => "Starting…".to_owned(),

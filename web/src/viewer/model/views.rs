@@ -17,8 +17,11 @@ impl Viewer {
     /// Returns the options that request a full report from the worker, including the data for panels and
     /// tables.
     pub fn report_options(&self) -> ReportOptions {
-        let rows = (self.display.view_kind == ViewKind::Table)
-            .then_some((self.display.page * ROWS_PER_PAGE, ROWS_PER_PAGE));
+        let first_row = self.display.page * ROWS_PER_PAGE;
+        let rows = match self.display.view_kind {
+            ViewKind::Table => first_row..first_row + ROWS_PER_PAGE,
+            _ => 0..0,
+        };
         ReportOptions {
             text: true,
             node: self.selection.node,
@@ -85,10 +88,10 @@ impl Viewer {
     /// limited to the selected node and its peers, or to the first nodes if none is selected.
     pub fn lanes(&self) -> Vec<u32> {
         let nodes = self.nodes();
-        let Some(selected) = self.selection.node.filter(|_| nodes > LANES_MAX) else {
-            let shown = if nodes > LANES_MAX { LANES_OF_SOME as u32 } else { nodes };
-            return (0..shown).collect();
-        };
+        if nodes <= LANES_MAX {
+            return (0..nodes).collect();
+        }
+        let Some(selected) = self.selection.node else { return (0..LANES_OF_SOME as u32).collect() };
         let inside = self.latest.detail.as_ref().and_then(|detail| detail.inside.as_ref());
         let mut lanes = inside.map(|inside| inside.linked.clone()).unwrap_or_default();
         lanes.truncate(LANES_OF_SOME - 1);
@@ -100,12 +103,10 @@ impl Viewer {
 
     /// Returns the caption that explains the current visualisation, if it needs one.
     pub fn caption(&self, ring_rows: u32) -> Option<String> {
-        let believer = self.selection.node.filter(|_| {
-            self.display.beliefs
-                && !self.display.view_kind.is_matrix()
-                && self.display.view_kind != ViewKind::Table
-        });
-        if let Some(name) = believer.and_then(|node| self.name(node)) {
+        let shows_beliefs = self.display.beliefs
+            && !self.display.view_kind.is_matrix()
+            && self.display.view_kind != ViewKind::Table;
+        if shows_beliefs && let Some(name) = self.selection.node.and_then(|node| self.name(node)) {
             return Some(format!("Membership as seen by {name}"));
         }
         let nodes = self.nodes();
@@ -152,7 +153,8 @@ impl Viewer {
             }
             _ => of.to_owned(),
         };
-        let (first, nodes) = (self.matrix_first(), self.nodes());
+        let first = self.matrix_first();
+        let nodes = self.nodes();
         if nodes <= MATRIX_NODES_MAX {
             return of;
         }

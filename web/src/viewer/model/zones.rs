@@ -71,8 +71,10 @@ impl Viewer {
     /// Returns the `Move` operation for dragging `node` to the position `at`. The further the node is outside
     /// its zone, the more latency it gains. Inside its zone, it has no extra latency.
     pub fn move_to(&self, node: u32, at: Point, discs: &Discs) -> Option<Operation> {
-        let center =
-            *discs.centers.get(zone_of(node, self.zone_sizes().0)).filter(|_| node < self.nodes())?;
+        if node >= self.nodes() {
+            return None;
+        }
+        let center = *discs.centers.get(zone_of(node, self.zone_sizes().0))?;
         let away_us = ((at.distance(center) / discs.radius - 1.0) * RADIUS_US) as u64 / 10_000 * 10_000;
         let degrees = (at.y - center.y).atan2(at.x - center.x).to_degrees().round() as i16;
         Some(Operation::Move { node, away_us: away_us.min(AWAY_MAX_US), degrees })

@@ -50,7 +50,8 @@ impl TimeRange {
     /// Applies `zoom` to this range, in a recording of length `total_us` whose playback position is `now_us`.
     #[must_use]
     pub fn zoomed(self, zoom: Zoom, now_us: u64, total_us: u64) -> Self {
-        let (start, span) = (self.start_us as f64, self.span_us as f64);
+        let start = self.start_us as f64;
+        let span = self.span_us as f64;
         let (start, span_us) = match zoom {
             Zoom::Scale { factor, around } => {
                 let position = around.or(self.position(now_us)).unwrap_or(0.5);
@@ -87,7 +88,8 @@ mod tests {
         assert_eq!(pointed, TimeRange { start_us: 100_000_000, span_us: 400_000_000 });
         for now_us in [0, 123_456_789, TOTAL_US] {
             let closest = (0..20).fold(ALL, |range, _| range.zoomed(Zoom::IN, now_us, TOTAL_US));
-            assert!(closest.span_us == SPAN_US_MIN && closest.contains(now_us), "{closest:?}");
+            assert!(closest.span_us == SPAN_US_MIN, "{closest:?}");
+            assert!(closest.contains(now_us), "{closest:?}");
             assert_eq!((0..20).fold(closest, |range, _| range.zoomed(Zoom::OUT, now_us, TOTAL_US)), ALL);
         }
     }

@@ -1,7 +1,9 @@
 //! The node inspector: actions, store, membership view, rate limiter and links.
 
 use crate::format::{after, bytes, group, hops as hop_count, seconds};
-use crate::protocol::{Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals};
+use crate::protocol::{
+    Arrival, Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals,
+};
 use crate::ui::{Badge, Check, Column, Empty, Fact, Panel, Table, Tone, close, fact_list};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::state::Viewer;
@@ -13,7 +15,8 @@ use rumormill_core::{LimiterConfig, Status};
 use yew::prelude::*;
 
 pub fn inspector(view: &Viewer, node: u32, actions: Html, on: &Callback<ViewAction>) -> Html {
-    let (title, recorded) = (format!("Node {}", view.display_name(node)), view.is_recording());
+    let title = format!("Node {}", view.display_name(node));
+    let recorded = view.is_recording();
     let Some(detail) = view.latest.detail.as_deref().filter(|detail| detail.node == node) else {
         return html! { <Panel key="node" {title} testid="inspector" class="lab-node" /> };
     };
@@ -113,20 +116,21 @@ pub(crate) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
 /// Describes when and how the node received the highlighted write. If a recording does not fully cover the
 /// node or the write, it cannot prove that the write is missing, so the text says "not known to have".
 fn describe_write(detail: &Detail, view: &Viewer) -> String {
-    let (since_us, recorded) = (view.written_us(), view.is_recording());
+    let since_us = view.written_us();
+    let recorded = view.is_recording();
     let is_covered = !recorded || detail.inside.is_some();
     match (detail.learned, since_us) {
-        (Some((_, 0)), Some(_)) if recorded && detail.node != view.writer() => {
+        (Some(Arrival { hops: 0, .. }), Some(_)) if recorded && detail.node != view.writer() => {
             "Loaded the write from disk.".to_owned()
         }
-        (Some((_, 0)), Some(_)) => "Origin of the write.".to_owned(),
-        (Some((at_us, _)), Some(_)) if recorded => {
+        (Some(Arrival { hops: 0, .. }), Some(_)) => "Origin of the write.".to_owned(),
+        (Some(Arrival { at_us, .. }), Some(_)) if recorded => {
             format!("Received the write at {}.", view.time(at_us))
         }
         (None, Some(_)) if !is_covered || view.is_unrecorded(detail.node) => {
             "Not known to have the write.".to_owned()
         }
-        (Some((at_us, hops)), Some(since)) => {
+        (Some(Arrival { at_us, hops }), Some(since)) => {
             format!("Received the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
         }
         (None, Some(_)) if detail.inside.is_some() => "Has not received the write yet.".to_owned(),

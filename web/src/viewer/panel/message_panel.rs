@@ -77,7 +77,8 @@ mod tests {
     fn delivery_status_is_described() {
         let flight =
             Flight { from: 0, to: 1, sent_us: 1_000, travels_us: 9_000, payload: true, lost: false, id: 3 };
-        let (kind, cause) = (MessageKind::Rumor, Cause::Tree);
+        let kind = MessageKind::Rumor;
+        let cause = Cause::Tree;
         let mut line = MessageLine {
             flight,
             kind,

@@ -31,7 +31,8 @@ pub fn incident_marks(incidents: &[Incident], range: TimeRange) -> Html {
 pub fn on_wheel((event, position): (WheelEvent, f64)) -> ViewAction {
     event.prevent_default();
     let unit = if event.delta_mode() == WheelEvent::DOM_DELTA_PIXEL { 1.0 } else { LINE_PX };
-    let (right, down) = (event.delta_x() * unit, event.delta_y() * unit);
+    let right = event.delta_x() * unit;
+    let down = event.delta_y() * unit;
     ViewAction::Zoom(if event.shift_key() || right.abs() > down.abs() {
         Zoom::Pan((right + down) / WHEEL_PAN_PX)
     } else {

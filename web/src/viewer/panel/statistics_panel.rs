@@ -41,7 +41,8 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
 
 fn sent_words(sent: &Sent) -> String {
     let what = if sent.messages == 1 { "message" } else { "messages" };
-    let (messages, payload) = (group(sent.messages), group(sent.payload));
+    let messages = group(sent.messages);
+    let payload = group(sent.payload);
     format!("{messages} {what} ({payload} with payload), {}", bytes(sent.bytes))
 }
 

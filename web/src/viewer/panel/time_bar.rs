@@ -5,7 +5,7 @@ use crate::browser::element;
 use crate::draw::hover::Hover;
 use crate::format::{after, group, hops, zone};
 use crate::protocol::Spread;
-use crate::ui::time_bar::{Step, StepButton, TimeBar, mark, slider};
+use crate::ui::time_bar::{PlayButton, Step, StepButton, StepControl, TimeBar, mark, slider};
 use crate::ui::{ButtonKind, IconName};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::pace::{SPEED_MAX, SPEED_MIN, speed_words};
@@ -15,8 +15,10 @@ use crate::viewer::panel::recording_timeline::{incident_marks, on_wheel, zoom_co
 use crate::viewer::picture::overlay::Overlay;
 use yew::prelude::*;
 
-const TO_END: StepButton = ("Go to the end", IconName::Last, "G", "to-end");
-const FORK: StepButton = ("Fork the run at this time", IconName::Fork, "f", "fork");
+const TO_END: StepButton =
+    StepButton { label: "Go to the end", icon: IconName::Last, shortcut: "G", testid: "to-end" };
+const FORK: StepButton =
+    StepButton { label: "Fork the run at this time", icon: IconName::Fork, shortcut: "f", testid: "fork" };
 
 /// The parts of the time bar that the source provides.
 #[derive(Debug)]
@@ -44,10 +46,13 @@ pub fn time_bar(
     } else {
         ("paused", "Play", IconName::Play)
     };
-    let mut more_steps =
-        vec![(TO_END, view.latest.now_us < view.latest.end_us, on.reform(|()| ViewAction::ToEnd))];
+    let mut more_steps = vec![StepControl {
+        button: TO_END,
+        is_enabled: view.latest.now_us < view.latest.end_us,
+        onclick: on.reform(|()| ViewAction::ToEnd),
+    }];
     if let Some(on_fork) = slots.on_fork {
-        more_steps.push((FORK, true, on_fork));
+        more_steps.push(StepControl { button: FORK, is_enabled: true, onclick: on_fork });
     }
     let have = if view.is_recording() { "known to have" } else { "have" };
     let coverage = html! {
@@ -66,7 +71,7 @@ pub fn time_bar(
         prefix: "",
         state,
         scale: Html::from_iter([chart_with_slider(view, chart, theory, slots.chart_values, on), slots.branches]),
-        play: (label, icon, kind),
+        play: PlayButton { label, icon, kind },
         on_play: on.reform(|()| ViewAction::PlayPause),
         clock: html! { <><span class="sr-only">{ "Time " }</span>{ view.time(view.latest.now_us) }{ zone }</> },
         shows_steps: view.display.steps,
@@ -84,7 +89,7 @@ pub fn time_bar(
         controls: Html::from_iter([
             zoom.unwrap_or_default(),
             coverage,
-            speed(view.playback.speed, shortfall.filter(|_| view.playback.playing), on),
+            speed(view.playback.speed, if view.playback.playing { shortfall } else { None }, on),
         ]),
     }
     .html()
@@ -98,8 +103,8 @@ fn chart_with_slider(
     values: Callback<f64, String>,
     on: &Callback<ViewAction>,
 ) -> Html {
-    let (shown_us, range) =
-        (view.playback.seek_us.or(view.playback.goal_us).unwrap_or(view.latest.now_us), view.range());
+    let shown_us = view.playback.seek_us.or(view.playback.goal_us).unwrap_or(view.latest.now_us);
+    let range = view.range();
     let theory = theory.map(|theory| format!(" Theory: {theory}.")).unwrap_or_default();
     let label =
         format!("Nodes known to have the latest write over time: {}.{theory}", coverage(&view.latest.spread));

@@ -145,7 +145,9 @@ impl Canvases {
     /// `revision` changes, not on every animation frame.
     fn lay_out(&mut self, view: &Viewer, frame: &Frame, paint_options: &PaintOptions<'_>) {
         if self.painters.each_mut().map(Painter::fit).contains(&true) {
-            (self.figure_of, self.backdrop_of, self.front_of) = (None, None, None);
+            self.figure_of = None;
+            self.backdrop_of = None;
+            self.front_of = None;
         }
         if renew(&mut self.names_of, (frame.run, frame.marks.len())) {
             self.whole_names = (0..frame.marks.len() as u32).map(|node| view.display_name(node)).collect();
@@ -159,7 +161,8 @@ impl Canvases {
         if renew(&mut self.figure_of, (view_kind, paint_options.revision)) {
             let cluster = input::cluster(view, frame, &self.whole_names, self.moving.as_ref());
             if self.figure.update(view_kind, cluster, self.painters[0].size()) {
-                (self.backdrop_of, self.front_of) = (None, None);
+                self.backdrop_of = None;
+                self.front_of = None;
             }
         }
     }

@@ -97,7 +97,9 @@ impl<'a> Chart<'a> {
         let mut lines = vec![format_time(self.epoch_us, at_us)];
         let samples = self.series.samples();
         let before = samples[..samples.partition_point(|sample| sample.at_us <= at_us)].last();
-        if let Some(sample) = before.filter(|_| at_us <= self.known_us()) {
+        if at_us <= self.known_us()
+            && let Some(sample) = before
+        {
             let have = if self.is_recording { "Known to have" } else { "Have" };
             lines.push(format!("{have} the write: {} of {}", group(sample.informed), group(sample.up)));
         }
@@ -135,7 +137,7 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let mut values: Vec<_> = shown.map(|sample| (sample.at_us, part(sample))).collect();
     // Extend the curve with the current value, because more nodes may have received the write since the last
     // sample.
-    let part_now = chart.part_now.filter(|_| chart.range.contains(chart.now_us));
+    let part_now = if chart.range.contains(chart.now_us) { chart.part_now } else { None };
     values.extend(values.last().map(|(_, last)| (end_us, part_now.unwrap_or(*last))));
     let measured = plot.steps(&values);
     let mut layers = vec![

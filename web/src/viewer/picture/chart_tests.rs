@@ -109,7 +109,8 @@ fn operations_are_labelled_if_they_fit() {
     let series = series(&[(0, 0)], &operations);
     let names: Vec<String> = (0..8).map(|node| format!("n{node}")).collect();
     let words = words(&layers(&Chart { names: &names, ..chart(&series, 3_000) }));
-    assert!(words.contains(&"crash n7".to_owned()) && words.contains(&"heal".to_owned()));
+    assert!(words.contains(&"crash n7".to_owned()));
+    assert!(words.contains(&"heal".to_owned()));
     assert!(!words.contains(&"restart n7".to_owned()), "an overlapping label is omitted");
 }
 
@@ -147,7 +148,8 @@ fn a_cluster_without_nodes_has_no_coverage() {
 fn band_starts_at_write_below_line() {
     let series = series(&[(0, 0), (1_000, 1), (2_000, 10)], &[]);
     let points = (0..=10u64).map(|n| (n * 100_000, [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0]));
-    let band = Band { points: points.collect(), runs: 9, reached: 9, took_us: None, worst_run: (1, None) };
+    let band =
+        Band { points: points.collect(), runs: 9, reached: 9, took_us: None, worst_run: Default::default() };
     let chart = Chart { since_us: Some(1_000_000), band: Some(&band), ..chart(&series, 2_000) };
     let layers = layers(&chart);
     let area =

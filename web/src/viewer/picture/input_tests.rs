@@ -146,7 +146,8 @@ fn cut_path_has_arrowhead_at_each_blocked_end() {
     let one_way = lines(&[(0, 2, PathState::CutOneWay)]);
     let [(Color::Down, line), (Color::Down, heads)] = one_way.as_slice() else { panic!("{one_way:?}") };
     assert!(line[0].0.distance(layout.nodes[0]) < line[0].1.distance(layout.nodes[0]));
-    assert!(heads.len() == 2 && heads.iter().all(|stroke| stroke.0 == line[0].1), "{heads:?}");
+    assert!(heads.len() == 2, "{heads:?}");
+    assert!(heads.iter().all(|stroke| stroke.0 == line[0].1), "{heads:?}");
     assert_eq!(lines(&[(0, 2, PathState::Cut)])[1].1.len(), 4);
     let slow = lines(&[(1, 3, PathState::Slow), (1, 9, PathState::Slow)]);
     assert!(matches!(slow.as_slice(), [(Color::Suspect, lines)] if lines.len() == 1), "{slow:?}");
@@ -168,7 +169,8 @@ fn the_selection_shows_its_links() {
 
 #[test]
 fn click_prefers_node_then_message_then_nearby_node() {
-    let (layout, frame) = (Layout::ring(4, 400.0, 400.0), frame(&[UP; 4], vec![flight(0, 2, true, false)]));
+    let layout = Layout::ring(4, 400.0, 400.0);
+    let frame = frame(&[UP; 4], vec![flight(0, 2, true, false)]);
     let hit = |at, now_us| scene(&layout, &frame, None, false, now_us).hit(&figure(&layout), at, 10.0);
     let nearby = layout.nodes[0].toward(layout.nodes[2], 0.05);
     assert_eq!(hit(layout.nodes[0], 1_000), Some(Hit::Node(0)));

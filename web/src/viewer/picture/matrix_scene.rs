@@ -52,7 +52,8 @@ impl MatrixScene<'_> {
         let columns = self.matrix.columns.max(1);
         let rows = (self.matrix.cells.len() as u32).div_ceil(columns);
         let (width, height) = self.size;
-        let (room_wide, room_high) = (width - LEFT - EDGE, height - TOP - FOOT);
+        let room_wide = width - LEFT - EDGE;
+        let room_high = height - TOP - FOOT;
         if self.writes.is_some() {
             let cell_height = (room_high / rows.max(1) as f32).clamp(12.0, CELL_MAX);
             let rows_per_block = ((room_high / cell_height) as u32).clamp(1, rows.max(1));
@@ -160,9 +161,11 @@ impl MatrixScene<'_> {
     fn cell_layers(&self, cells: &Cells) -> Vec<Layer> {
         let size = cells.cell_width.min(cells.cell_height);
         let radius = (size * 0.34).clamp(0.6, 8.0);
-        let (mut known_of, mut wrong) = (Vec::new(), Vec::new());
+        let mut known_of = Vec::new();
+        let mut wrong = Vec::new();
         for (index, known) in (0..).zip(&self.matrix.cells) {
-            let (row, column) = (index / cells.columns, index % cells.columns);
+            let row = index / cells.columns;
+            let column = index % cells.columns;
             let at = cells.center(row, column);
             let (state, write) = match known {
                 MatrixCell::NotRunning => continue,
@@ -187,7 +190,8 @@ impl MatrixScene<'_> {
 
 impl Cells {
     fn corner(&self, row: u32, column: u32) -> Point {
-        let (block, line) = (row / self.rows_per_block, row % self.rows_per_block);
+        let block = row / self.rows_per_block;
+        let line = row % self.rows_per_block;
         let x = self.left + block as f32 * self.block_wide + column as f32 * self.cell_width;
         Point::new(x, TOP + line as f32 * self.cell_height)
     }
@@ -259,7 +263,8 @@ mod tests {
         let cells = matrix_scene.cells();
         for row in 0..100 {
             let place = cells.center(row, 7);
-            assert!(place.x < 600.0 && place.y < 400.0, "{row}: {place:?}");
+            assert!(place.x < 600.0, "{row}: {place:?}");
+            assert!(place.y < 400.0, "{row}: {place:?}");
             assert_eq!(matrix_scene.hit(place), Some(row));
         }
         assert!(matrix_scene.layers().iter().all(|layer| layer.color != Color::Suspect));

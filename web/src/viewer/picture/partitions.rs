@@ -15,7 +15,9 @@ pub fn layers(layout: &Layout, frame: &Frame) -> Vec<Layer> {
 
 /// Draws blocked and slow network paths as dashed lines, with an arrowhead at each end that cannot receive.
 fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
-    let (mut cut, mut heads, mut slow) = (Vec::new(), Vec::new(), Vec::new());
+    let mut cut = Vec::new();
+    let mut heads = Vec::new();
+    let mut slow = Vec::new();
     for path in paths {
         let Some(line) = layout.line(path.from.into(), path.to.into()) else { continue };
         let (from, to) = trimmed(line, layout.node_radius + 4.0);

@@ -83,7 +83,8 @@ fn tree(
     let hops = theory::tree_hops(nodes, tuning.arity)?;
     let latency_us = network.latency.median().as_micros();
     let mut points = vec![(0, 1.0 / nodes as f32)];
-    let (mut reached, mut row) = (1u64, 1u64);
+    let mut reached = 1u64;
+    let mut row = 1u64;
     for hop in 1..=hops {
         row = row.saturating_mul(u64::from(tuning.arity));
         reached = reached.saturating_add(row).min(u64::from(nodes));
@@ -110,7 +111,8 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     if tuning.fanout != 1 {
         caveats.push("The formula assumes a fanout of 1; the curve uses the configured fanout.");
     }
-    let (n, fanout) = (f64::from(nodes), f64::from(tuning.fanout));
+    let n = f64::from(nodes);
+    let fanout = f64::from(tuning.fanout);
     let mut informed = 1.0 / n;
     let mut points = vec![(0, informed as f32)];
     for round in 1..=STEPS_MAX {

@@ -5,6 +5,14 @@ use super::outcome::Outcome;
 use crate::draw::chart::{Plot, area_between, path};
 use rumormill_core::sort::{sort, sort_by};
 
+/// The run in which the write propagated worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WorstRun {
+    pub seed: u64,
+    /// The time until all nodes had the write, or `None` if some never received it.
+    pub took_us: Option<u64>,
+}
+
 /// Statistics on how a write propagates, over many simulation runs. Charts show them as a shaded band.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Band {
@@ -19,7 +27,7 @@ pub struct Band {
     pub took_us: Option<[u64; 3]>,
     /// The random seed and propagation time of the worst simulation run. That is the run in which the write
     /// reached the fewest nodes, or the slowest run if it always reached all nodes.
-    pub worst_run: (u64, Option<u64>),
+    pub worst_run: WorstRun,
 }
 
 /// The number of simulation runs from which the percentiles are computed. This is enough to make them stable.
@@ -79,7 +87,7 @@ pub fn band(outcomes: &[Outcome]) -> Option<Band> {
         runs: outcomes.len() as u32,
         reached: took.len() as u32,
         took_us: (!took.is_empty()).then(|| PARTS.map(|part| rank(&took, part))),
-        worst_run: (worst_run.seed, worst_run.took_us),
+        worst_run: WorstRun { seed: worst_run.seed, took_us: worst_run.took_us },
     })
 }
 
@@ -110,12 +118,13 @@ mod tests {
         let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
         let band = band(&outcomes).expect("at least one run");
         assert_eq!((band.runs, band.reached, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
-        assert_eq!(band.worst_run, (100, Some(100_000)));
+        assert_eq!(band.worst_run, WorstRun { seed: 100, took_us: Some(100_000) });
         assert_eq!((band.points[0], band.points.last()), ((0, [0.1; 3]), Some(&(100_000, [1.0; 3]))));
         let half = band.points.iter().find(|(at_us, _)| *at_us >= 51_000).expect("a point");
         assert_eq!(half.1, [0.1, 1.0, 1.0], "half of the runs are complete");
         for (_, [low, middle, high]) in &band.points {
-            assert!(low <= middle && middle <= high);
+            assert!(low <= middle);
+            assert!(middle <= high);
         }
     }
 
@@ -125,7 +134,7 @@ mod tests {
             |seed, covered| Outcome { seed, steps: vec![(0, 0.1), (9_000, covered)], ..Outcome::default() };
         let band =
             band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("at least one run");
-        assert_eq!((band.worst_run, band.reached), ((3, None), 2));
+        assert_eq!((band.worst_run, band.reached), (WorstRun { seed: 3, took_us: None }, 2));
         assert_eq!(super::band(&[]), None);
     }
 

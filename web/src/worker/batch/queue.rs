@@ -121,7 +121,8 @@ impl Queue {
         let Some((plan, seed)) = slot.job else { return false };
         slot.is_busy = false;
         slot.progress.take(frame, self.plans[plan].write_us());
-        let (now_us, of) = (slot.progress.frame.now_us, &self.plans[plan]);
+        let now_us = slot.progress.frame.now_us;
+        let of = &self.plans[plan];
         let is_over = slot.progress.is_complete() && now_us >= of.script_end_us();
         if !is_over && now_us < of.end_us() {
             return false;
@@ -137,7 +138,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::protocol::{Operation, Report};
     use crate::setup::{Field, Setup, Variation};
-    use crate::worker::batch::band::band;
+    use crate::worker::batch::band::{WorstRun, band};
     use crate::worker::simulation::worker::SimWorker;
     use rumormill_core::Strategy;
     use rumormill_sim::Scenario;
@@ -189,15 +190,17 @@ pub(crate) mod tests {
             let mut queue = Queue::default();
             assert!(queue.schedule(vec![plan(Strategy::Random, 0)], 100));
             work(&mut queue, workers);
-            assert!(queue.is_done() && queue.progress() == (100, 100));
+            assert!(queue.is_done());
+            assert!(queue.progress() == (100, 100));
             band(queue.outcomes(0)).expect("at least one run")
         });
         assert_eq!(bands[0], bands[1]);
         assert_eq!(bands[0].reached, 100);
         let [low, _, high] = bands[0].took_us.expect("all runs are complete");
         assert!(low < high, "seeds differ: {low} {high}");
-        let (seed, took_us) = bands[0].worst_run;
-        assert!(took_us >= Some(high) && (1..=100).contains(&seed));
+        let WorstRun { seed, took_us } = bands[0].worst_run;
+        assert!(took_us >= Some(high));
+        assert!((1..=100).contains(&seed));
     }
 
     #[test]

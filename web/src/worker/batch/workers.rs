@@ -48,7 +48,8 @@ impl Workers {
         }
         while self.all.len() < most {
             let number = self.all.len();
-            let (event, failed) = (self.on_event.clone(), self.on_event.clone());
+            let event = self.on_event.clone();
+            let failed = self.on_event.clone();
             let worker = Background::spawn(
                 Job::Simulate,
                 move |bytes| event.emit((number, Ok(bytes))),

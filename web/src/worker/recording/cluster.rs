@@ -89,13 +89,20 @@ pub(super) struct NodeNow {
     /// that sent the change, if any.
     pub(super) keys: BTreeMap<Key, (u64, Kind, Option<u32>)>,
     /// The time and the generation of the node's last restart with an empty store.
-    pub(super) last_reset: Option<(u64, u64)>,
+    pub(super) last_reset: Option<Reset>,
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
     beliefs: Map<u32, Status>,
     /// The number of members that this node considers active, according to the statuses in `beliefs`.
     recorded_active: u32,
+}
+
+/// A restart with an empty store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Reset {
+    pub(super) at_us: u64,
+    pub(super) generation: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -254,14 +261,16 @@ impl Cluster {
             TraceEvent::Node(event) => self.apply_of_node(node, event, at_us),
             TraceEvent::Started { generation } => {
                 let again = now.generation > 0 || (self.roster.records_lifecycle && generation.0 > 1);
-                (now.state, now.generation) = (NodeState::Alive, generation.0);
+                now.state = NodeState::Alive;
+                now.generation = generation.0;
                 if again {
-                    now.last_reset = Some((at_us, generation.0));
+                    now.last_reset = Some(Reset { at_us, generation: generation.0 });
                     self.reset_node(node, false);
                 }
             }
             TraceEvent::Recovered { generation } => {
-                (now.state, now.generation) = (NodeState::Alive, generation.0);
+                now.state = NodeState::Alive;
+                now.generation = generation.0;
                 self.reset_node(node, true);
             }
             TraceEvent::Crashed => {
@@ -301,7 +310,8 @@ impl Cluster {
                 // A network partition produces one record per group of nodes, all with the same timestamp. A
                 // different timestamp therefore starts a new partition.
                 if self.cut_at_us != Some(at_us) {
-                    (self.cut_at_us, self.groups) = (Some(at_us), Vec::new());
+                    self.cut_at_us = Some(at_us);
+                    self.groups = Vec::new();
                 }
                 let part: Vec<u32> = part.iter().filter_map(|id| self.roster.index(id)).collect();
                 if let Ok(groups) = split(&self.groups, self.nodes.len() as u32, &part) {
@@ -323,8 +333,11 @@ impl Cluster {
     /// Resets the state of a restarted node. The node keeps its keys only if `with_data` is set.
     fn reset_node(&mut self, node: u32, with_data: bool) {
         let now = &mut self.nodes[node as usize];
-        (now.knows_all, now.rounds, now.throttled) = (false, 0, 0);
-        (now.messages, now.bytes) = ([0; 2], [0; 2]);
+        now.knows_all = false;
+        now.rounds = 0;
+        now.throttled = 0;
+        now.messages = [0; 2];
+        now.bytes = [0; 2];
         now.links.clear();
         now.throttled_us.clear();
         now.beliefs.clear();
@@ -350,7 +363,9 @@ impl Cluster {
                 // none is known. A connection can be unknown because it was opened before the recording
                 // began, or because the record of a failed dial was mistaken for the closing of this
                 // connection.
-                if let Some(from) = self.roster.index(from).filter(|_| *kind != MessageKind::Hello) {
+                if *kind != MessageKind::Hello
+                    && let Some(from) = self.roster.index(from)
+                {
                     now.links.or_insert_with(from, || 1);
                 }
                 self.arrived += u64::from(kind.is_payload());

@@ -269,7 +269,8 @@ mod tests {
         assert_eq!((serde_json::from_str(header).ok(), records.trim()), (plain.header.clone(), CRASH));
         assert_eq!(read(text.as_bytes()), Ok(Read { facts, ..plain }));
         let damaged = read(text.replace(":7}", ":-7}").as_bytes()).expect("the records are valid");
-        assert!(damaged.facts.is_empty() && damaged.line_errors[0].starts_with("line 1: invalid facts"));
+        assert!(damaged.facts.is_empty());
+        assert!(damaged.line_errors[0].starts_with("line 1: invalid facts"));
     }
 
     #[test]
@@ -288,10 +289,8 @@ mod tests {
         let text = format!("{HEADER}\n{CRASH}\nnonsense\n{{\"at\":1}}\n{HEAL}\n\u{0}\n\u{1}\n{HEAL}");
         let read = read(text.as_bytes()).expect("a valid trace");
         assert_eq!((read.records.len(), read.damaged, read.line_errors.len()), (3, 4, 3));
-        assert!(
-            read.line_errors[0] == "line 3: invalid JSON at column 2"
-                && read.line_errors[1].starts_with("line 4: missing field")
-        );
+        assert!(read.line_errors[0] == "line 3: invalid JSON at column 2");
+        assert!(read.line_errors[1].starts_with("line 4: missing field"));
         let list = super::read(format!("[{CRASH}, {{\"at\":2}}, {HEAL}]").as_bytes()).expect("a valid trace");
         assert_eq!((list.records.len(), list.damaged), (2, 1));
         assert!(list.line_errors[0].starts_with("record 2: "), "{:?}", list.line_errors);

@@ -10,9 +10,9 @@ use crate::protocol::Record;
 use crate::protocol::diagnostics::{StatusGroup, counted};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX};
 use crate::protocol::{
-    Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, MATRIX_NODES_MAX, MEMBERS_SHOWN_MAX, Mark,
-    Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals, ReportOptions, Row, Spread, Text,
-    ViewData, ViewRequest, WriteLine,
+    Arrival, Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, MATRIX_NODES_MAX, MEMBERS_SHOWN_MAX,
+    Mark, Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals, ReportOptions, Row, Spread,
+    Text, ViewData, ViewRequest, WriteLine,
 };
 use crate::worker::recording::playback::Recording;
 use crate::worker::simulation::frames::{FLIGHTS_MAX, STATUSES, most_suspected};
@@ -67,7 +67,8 @@ impl Recording {
 
     fn branch_data(&self) -> BranchData {
         let branch = Branch { name: "recording".into(), end_us: self.end_us(), ..Branch::default() };
-        let (samples, done) = (self.samples.clone(), self.operations.clone());
+        let samples = self.samples.clone();
+        let done = self.operations.clone();
         BranchData { branches: vec![branch], current: 0, samples, done }
     }
 
@@ -103,7 +104,8 @@ impl Recording {
         let cluster = &self.cluster;
         let up = cluster.up();
         let Some(write) = self.writes().last() else {
-            let (cut, paths_cut) = (cluster.is_parted(), cluster.paths_cut());
+            let cut = cluster.is_parted();
+            let paths_cut = cluster.paths_cut();
             return Spread { up, cut, paths_cut, repairs: true, ..Spread::default() };
         };
         let holders: Vec<Receipt> = self.holders(write).collect();
@@ -117,7 +119,7 @@ impl Recording {
             origin: write.node,
             informed,
             up,
-            complete_us: holders.iter().map(|receipt| receipt.at_us).max().filter(|_| is_complete),
+            complete_us: if is_complete { holders.iter().map(|receipt| receipt.at_us).max() } else { None },
             hops: holders
                 .iter()
                 .map(|receipt| self.route(write, receipt.node).count() as u32)
@@ -136,7 +138,8 @@ impl Recording {
     fn text(&mut self, options: &ReportOptions) -> Text {
         let lines = self.take_lines();
         let nodes = self.roster.names.len() as u32;
-        let (first, count) = options.rows.unwrap_or((0, 0));
+        let first = options.rows.start;
+        let count = options.rows.len() as u32;
         let rows = first..first.saturating_add(count).min(nodes);
         let node = options.node.filter(|node| *node < nodes);
         let suspected = self.cluster.suspicion_counts();
@@ -243,7 +246,9 @@ impl Recording {
             state: now.state,
             group: self.cluster.groups.get(node as usize).copied(),
             trouble: self.node_faults(node),
-            learned: write.and_then(|write| self.receipt(write, node)).map(|receipt| (receipt.at_us, hops)),
+            learned: write
+                .and_then(|write| self.receipt(write, node))
+                .map(|receipt| Arrival { at_us: receipt.at_us, hops }),
             path: write
                 .map(|write| path(self.route(write, node), &self.transfers.transfers))
                 .unwrap_or_default(),
@@ -337,7 +342,7 @@ impl Recording {
             bytes: transfer.bytes,
             carried: Vec::new(),
             writes: transfer.writes,
-            fate: transfer.lost.filter(|_| transfer.ends_us <= self.now_us),
+            fate: if transfer.ends_us <= self.now_us { transfer.lost } else { None },
         })
     }
 }

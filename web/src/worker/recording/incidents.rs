@@ -104,7 +104,8 @@ mod tests {
     }
 
     fn service(health: Health) -> TraceEvent {
-        let (name, reason) = ("shop".into(), "HTTP 500".into());
+        let name = "shop".into();
+        let reason = "HTTP 500".into();
         TraceEvent::Node(Event::Service { node: id("c"), name, health: Some(health), reason })
     }
 

@@ -142,7 +142,8 @@ mod tests {
     }
 
     fn sent(at_us: u64, to: Option<&str>, number: u64, kind: MessageKind) -> TraceRecord {
-        let (to, cause) = (to.map(id), Cause::Round);
+        let to = to.map(id);
+        let cause = Cause::Round;
         record(at_us, "a", Event::Sent { to, number, kind, bytes: 9, writes: 0, cause })
     }
 

@@ -81,7 +81,8 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     if let Some(transfer) =
         incoming().find(|transfer| transfer.lost.is_none() && transfer.ends_us > recording.now_us)
     {
-        let (kind, from) = (transfer.kind.as_str(), name(transfer.from));
+        let kind = transfer.kind.as_str();
+        let from = name(transfer.from);
         return (
             Reason::InFlightToNode,
             format!("A {kind} message with writes is in flight to {it} from {from}, which has this write."),
@@ -94,9 +95,9 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
         let at_us = cluster.nodes[holder as usize].throttled_us.get(&node).copied();
         at_us.filter(|at_us| had_it(holder, *at_us)).map(|at_us| (at_us, holder))
     };
-    let lost = incoming().find_map(|transfer| {
-        Some((transfer, transfer.lost.filter(|_| transfer.ends_us <= recording.now_us)?))
-    });
+    let lost = incoming()
+        .filter(|transfer| transfer.ends_us <= recording.now_us)
+        .find_map(|transfer| Some((transfer, transfer.lost?)));
     if let Some((at_us, from)) = holders().filter_map(throttled_us).max()
         && lost.is_none_or(|(transfer, _)| transfer.sent_us < at_us)
     {
@@ -111,8 +112,9 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     }
     if let Some((transfer, fate)) = lost {
         let how = lost_how(fate);
-        let (kind, from, at) =
-            (transfer.kind.as_str(), name(transfer.from), recording.summary.time(transfer.ends_us));
+        let kind = transfer.kind.as_str();
+        let from = name(transfer.from);
+        let at = recording.summary.time(transfer.ends_us);
         return (Reason::Lost, format!("The {kind} message from {from} to {it} {how} at {at}."));
     }
     (Reason::NoMessage, format!("No message with the write is known to have reached {it}."))

@@ -56,6 +56,16 @@ const BEFORE_WRITE_US: u64 = 200_000;
 const TRACED_WHILE: &str =
     "nodes trace messages only while observed or at log level debug, and evict them first.";
 
+/// The state of the cluster at one position, from which a seek can replay.
+#[derive(Debug)]
+struct Snapshot {
+    /// The number of trace records applied.
+    at: usize,
+    /// The estimated size, in items.
+    weight: usize,
+    cluster: Cluster,
+}
+
 /// A recording at a playback position.
 #[derive(Debug)]
 pub struct Recording {
@@ -70,9 +80,7 @@ pub struct Recording {
     pub(super) transfers: Transfers,
     pub(super) samples: Vec<Sample>,
     pub(super) operations: Vec<(u64, Operation)>,
-    /// Snapshots for seeking. Each has the number of trace records applied, its estimated size in items, and
-    /// the cluster state.
-    snapshots: Vec<(usize, usize, Cluster)>,
+    snapshots: Vec<Snapshot>,
     snapshots_weight_max: usize,
     /// The number of trace records between two snapshots of the cluster state.
     spacing: usize,
@@ -165,7 +173,7 @@ impl Recording {
             records,
             transfers,
             samples: Vec::new(),
-            snapshots: vec![(0, cluster.weight(), cluster.clone())],
+            snapshots: vec![Snapshot { at: 0, weight: cluster.weight(), cluster: cluster.clone() }],
             snapshots_weight_max: SNAPSHOTS_WEIGHT_MAX,
             spacing: SPACING,
             cluster,
@@ -198,7 +206,8 @@ impl Recording {
             ));
         }
         recording.seek(0);
-        (recording.sent_records, recording.turned_us) = (0, None);
+        recording.sent_records = 0;
+        recording.turned_us = None;
         Ok(recording)
     }
 
@@ -264,9 +273,10 @@ impl Recording {
     }
 
     fn go_back(&mut self, to: usize) {
-        let after = self.snapshots.partition_point(|(at, ..)| *at <= to);
-        let (at, _, cluster) = &self.snapshots[after - 1];
-        (self.at, self.cluster) = (*at, cluster.clone());
+        let after = self.snapshots.partition_point(|snapshot| snapshot.at <= to);
+        let Snapshot { at, cluster, .. } = &self.snapshots[after - 1];
+        self.at = *at;
+        self.cluster = cluster.clone();
         while self.at < to {
             self.apply_next();
         }
@@ -324,15 +334,20 @@ impl Recording {
     }
 
     fn take_snapshot(&mut self) {
-        self.snapshots.push((self.at, self.cluster.weight(), self.cluster.clone()));
+        self.snapshots.push(Snapshot {
+            at: self.at,
+            weight: self.cluster.weight(),
+            cluster: self.cluster.clone(),
+        });
         // Drop every second snapshot until the total size is within the limit. The initial snapshot is always
         // kept.
         while self.snapshots.len() > 1
-            && self.snapshots.iter().map(|(_, weight, _)| weight).sum::<usize>() > self.snapshots_weight_max
+            && self.snapshots.iter().map(|snapshot| snapshot.weight).sum::<usize>()
+                > self.snapshots_weight_max
         {
             self.spacing *= 2;
             let spacing = self.spacing;
-            self.snapshots.retain(|(at, ..)| at.is_multiple_of(spacing));
+            self.snapshots.retain(|snapshot| snapshot.at.is_multiple_of(spacing));
         }
     }
 
@@ -506,7 +521,8 @@ fn without_messages(records: &[TraceRecord], epoch_us: Option<u64>) -> Vec<[Stri
     let long_us = 5 * round_us(records);
     let is_message =
         |event: &TraceEvent| matches!(event, TraceEvent::Node(Event::Sent { .. } | Event::Received { .. }));
-    let (mut before_us, mut spans) = (0, Vec::new());
+    let mut before_us = 0;
+    let mut spans = Vec::new();
     for (at, record) in records.iter().enumerate() {
         if is_message(&record.event) || at + 1 == records.len() {
             let at_us = record.at.as_micros();

@@ -45,7 +45,7 @@ fn opened(text: &str) -> Recording {
 }
 
 fn options(view: ViewRequest) -> ReportOptions {
-    ReportOptions { text: true, node: Some(1), rows: Some((0, 100)), view, ..ReportOptions::default() }
+    ReportOptions { text: true, node: Some(1), rows: 0..100, view, ..ReportOptions::default() }
 }
 
 #[test]
@@ -209,7 +209,8 @@ fn cut_paths_and_node_faults_match_lab() {
     let [(_, slow), (_, clock), (_, cut)] = facts.as_slice() else { panic!("{facts:?}") };
     assert_eq!([slow, clock, cut], ["0.500 s", "60.000 s, ahead", "from n0"]);
     recording.seek(2_500_000);
-    assert!(!recording.frame(&options).spread.has_cuts() && recording.frame(&options).paths.is_empty());
+    assert!(!recording.frame(&options).spread.has_cuts());
+    assert!(recording.frame(&options).paths.is_empty());
 }
 
 #[test]
@@ -266,7 +267,8 @@ fn cut_and_healed(seed: u64) -> Scenario {
 fn partition_and_heal_produce_no_phantom_messages() {
     // Summed over all sampled times, `all` counts the handshakes in flight in the simulator, and `held`
     // counts those that the recording shows.
-    let (mut held, mut all) = (0, 0);
+    let mut held = 0;
+    let mut all = 0;
     for seed in 1..=8 {
         let scenario = cut_and_healed(seed);
         let (text, _) = traced(&scenario);
@@ -294,7 +296,8 @@ fn partition_and_heal_produce_no_phantom_messages() {
                 .map(|flight| (flight.from, flight.to, flight.sent_at.as_micros(), flight.number))
                 .collect();
             assert_eq!(here, there, "seed {seed} at {ms} ms");
-            (held, all) = (held + greetings.len(), all + greetings_there.len());
+            held += greetings.len();
+            all += greetings_there.len();
             for transfer in greetings {
                 let at = greetings_there.iter().position(|flight| {
                     (flight.from, flight.to) == (transfer.from, transfer.to)
@@ -315,7 +318,8 @@ fn is_greeting(kind: MessageKind) -> bool {
 #[test]
 fn state_is_independent_of_seek_order() {
     let (text, _) = traced(&Scenario { until_us: Duration::from_secs(40), nodes: 40, ..eventful() });
-    let (mut straight, mut around) = (opened(&text), opened(&text));
+    let mut straight = opened(&text);
+    let mut around = opened(&text);
     assert!(straight.summary().records > 2 * SPACING as u64, "{} records", straight.summary().records);
     around.frame(&ReportOptions::default());
     straight.frame(&ReportOptions::default());
@@ -329,8 +333,10 @@ fn state_is_independent_of_seek_order() {
         around.seek(to_us);
         let view =
             || ReportOptions { node: Some(3), ..options(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
-        let (mut one, mut other) = (straight.frame(&view()), around.frame(&view()));
-        (one.turned_us, other.turned_us) = (None, None);
+        let mut one = straight.frame(&view());
+        let mut other = around.frame(&view());
+        one.turned_us = None;
+        other.turned_us = None;
         // The two recordings reached this playback position by different sequences of seeks, so they return
         // different event lists. Compare only the last event.
         let lines = [&mut one, &mut other].map(|frame| {
@@ -352,7 +358,9 @@ fn seeking_back_discards_and_resends_events() {
     };
     recording.seek(1_600_000);
     let (turned_us, count, last_us) = summary(&mut recording);
-    assert!(turned_us.is_none() && count > 50 && last_us.is_some_and(|us| us <= 1_600_000));
+    assert!(turned_us.is_none());
+    assert!(count > 50);
+    assert!(last_us.is_some_and(|us| us <= 1_600_000));
     recording.seek(600_000);
     assert_eq!(summary(&mut recording).0, Some(599_999));
     recording.seek(1_600_000);
@@ -374,7 +382,9 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
     ];
     let mut recording = opened(&format!("[{}]", lines.join(",")));
     let facts = recording.summary();
-    assert!(facts.first_us.is_some() && facts.span_us == 400_000 && facts.own == 1);
+    assert!(facts.first_us.is_some());
+    assert!(facts.span_us == 400_000);
+    assert!(facts.own == 1);
     let gaps = facts.gaps.join(" ");
     for part in ["12 early events", "1 of 2 nodes were recorded", "No messages were recorded"] {
         assert!(gaps.contains(part), "{part}: {gaps}");
@@ -480,7 +490,8 @@ fn cuts_beyond_limit_are_dropped_and_reported() {
     }
     let mut recording = opened(&text);
     recording.seek(u64::MAX);
-    assert!(recording.cluster.paths_cut() > 0 && recording.cluster.weight() < CUTS_MAX + 30_000);
+    assert!(recording.cluster.paths_cut() > 0);
+    assert!(recording.cluster.weight() < CUTS_MAX + 30_000);
     let gap = recording.summary().gaps.iter().find(|gap| gap.contains("beyond the limit of 1000000"));
     assert!(gap.is_some(), "{:?}", recording.summary().gaps);
 }
@@ -490,7 +501,8 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
     // Each of 200 nodes discovers 500 others.
     let mut text = String::new();
     for at in 0..100_000u32 {
-        let (node, of) = (at % 200, 200 + at / 200);
+        let node = at % 200;
+        let of = 200 + at / 200;
         text.push_str(&format!(
             "{{\"at\":{at},\"node\":\"n{node:05}\",\"event\":{{\"node\":{{\"member\":{{\"id\":\"n{of:05}\",\"incarnation\":1,\"status\":\"alive\",\"was\":null}}}}}}}}\n"
         ));
@@ -501,13 +513,10 @@ fn large_snapshots_are_thinned_without_breaking_seek() {
     recording.snapshots_weight_max = 200_000;
     recording.seek(99_999);
     recording.take_snapshot();
-    let weight: usize = recording.snapshots.iter().map(|(_, weight, _)| weight).sum();
-    assert!(
-        recording.snapshots.len() < all && weight <= 200_000,
-        "{} of {all}, {weight}",
-        recording.snapshots.len()
-    );
-    assert_eq!(recording.snapshots[0].0, 0, "the initial snapshot is kept");
+    let weight: usize = recording.snapshots.iter().map(|snapshot| snapshot.weight).sum();
+    assert!(recording.snapshots.len() < all, "{} of {all}, {weight}", recording.snapshots.len());
+    assert!(weight <= 200_000, "{} of {all}, {weight}", recording.snapshots.len());
+    assert_eq!(recording.snapshots[0].at, 0, "the initial snapshot is kept");
     for to_us in [99_999, 54_321, 10_000, 0] {
         recording.seek(to_us);
         let held: u32 = (0..200).map(|node| recording.cluster.active(node) - 1).sum();

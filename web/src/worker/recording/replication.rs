@@ -79,7 +79,8 @@ impl Replication {
                 }
             }
         }
-        let (mut coverage, mut room) = (vec![Coverage::None; roster.names.len()], RECEIPTS_MAX);
+        let mut coverage = vec![Coverage::None; roster.names.len()];
+        let mut room = RECEIPTS_MAX;
         for (node, list) in facts() {
             let sender =
                 |from: &Option<NodeId>| from.as_ref().and_then(|from| roster.index(from)).unwrap_or(node);
@@ -130,7 +131,8 @@ impl Replication {
 impl TrackedWrite {
     /// Creates a write without receipts. [`Replication::new`] sets its number and time.
     pub(super) fn new(node: u32, generation: u64, key: &Key) -> Self {
-        let (key, receipts) = (key.clone(), Vec::new());
+        let key = key.clone();
+        let receipts = Vec::new();
         Self {
             number: 0,
             at_us: 0,

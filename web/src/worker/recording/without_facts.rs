@@ -45,7 +45,8 @@ pub(super) fn replication(
     let mut run = Run { nodes: vec![Node::default(); roster.names.len()], has_true_clocks, ..Run::default() };
     for (index, record) in records.iter().enumerate() {
         let Some(node) = record.node.as_ref().and_then(|id| roster.index(id)) else { continue };
-        let (at_us, state) = (record.at.as_micros(), &mut run.nodes[node as usize]);
+        let at_us = record.at.as_micros();
+        let state = &mut run.nodes[node as usize];
         match &record.event {
             TraceEvent::Started { generation } => (state.generation, state.has) = (generation.0, 0),
             TraceEvent::Recovered { generation } => state.generation = generation.0,
@@ -103,11 +104,13 @@ struct Run<'a> {
 impl Run<'_> {
     fn write(&mut self, key: &Key, receipt: Receipt, may_change_nothing: bool) {
         for node in &mut self.nodes {
-            (node.has, node.may_have) = (node.has << 1, node.may_have << 1);
+            node.has <<= 1;
+            node.may_have <<= 1;
         }
         let writer = &mut self.nodes[receipt.node as usize];
         self.contexts.push(writer.has);
-        (writer.has, writer.may_have) = (writer.has | 1, writer.may_have | 1);
+        writer.has |= 1;
+        writer.may_have |= 1;
         let new = TrackedWrite::new(receipt.node, writer.generation, key);
         self.writes.push(TrackedWrite {
             at_us: receipt.at_us,
@@ -120,7 +123,8 @@ impl Run<'_> {
 
     /// Records `receipt` if only one write can have changed `key`. The message was sent after `sent_us`.
     fn receive(&mut self, key: &Key, receipt: Receipt, sent_us: u64) {
-        let (node, sender) = (&self.nodes[receipt.node as usize], &self.nodes[receipt.from as usize]);
+        let node = &self.nodes[receipt.node as usize];
+        let sender = &self.nodes[receipt.from as usize];
         let is_register = !self.irregular.contains(key);
         let (mut candidates, mut excluded, mut value_us): (Recent, Recent, _) = (0, node.has, None);
         let recent = (0..Recent::BITS).zip(self.writes.iter().zip(&self.contexts).rev());
@@ -145,7 +149,8 @@ impl Run<'_> {
                 excluded |= context << age;
             }
         }
-        let (only, may_have) = (candidates & !excluded, sender.may_have);
+        let only = candidates & !excluded;
+        let may_have = sender.may_have;
         let node = &mut self.nodes[receipt.node as usize];
         node.may_have |= may_have;
         if only.is_power_of_two() {

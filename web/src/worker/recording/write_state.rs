@@ -19,10 +19,10 @@ impl Recording {
         let own = Receipt { node, at_us: write.at_us, from: node };
         // A real node's facts all belong to its last run, so only a simulated node can lose a receipt.
         let last_reset =
-            self.cluster.nodes[node as usize].last_reset.filter(|_| self.roster.records_lifecycle);
+            if self.roster.records_lifecycle { self.cluster.nodes[node as usize].last_reset } else { None };
         let is_kept = |receipt: &Receipt| match last_reset {
-            Some((_, generation)) if receipt.from == node => write.generation >= generation,
-            Some((at_us, _)) => receipt.at_us > at_us,
+            Some(reset) if receipt.from == node => write.generation >= reset.generation,
+            Some(reset) => receipt.at_us > reset.at_us,
             None => true,
         };
         let recorded =

@@ -10,11 +10,20 @@ use rumormill_core::sort::{sort, sort_by};
 use rumormill_core::store::{ChangeCause, Fact, FactRecord, Key};
 use rumormill_sim::Sim;
 
+/// The arrival of the write with this `number` on `node`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Receipt {
+    at: Instant,
+    number: u64,
+    node: u32,
+    from: u32,
+}
+
 /// The receipts of a run so far. The simulator must keep the watches of all writes.
 #[derive(Debug, Default)]
 pub(super) struct FactLog {
-    /// The time, the write's number, the receiver and the sender of each receipt, sorted.
-    receipts: Vec<(Instant, u64, u32, u32)>,
+    /// The receipts, oldest first.
+    receipts: Vec<Receipt>,
     /// The numbers of the writes that are deletes.
     deletes: Vec<u64>,
 }
@@ -38,8 +47,12 @@ impl FactLog {
     fn collect(&mut self, sim: &Sim) {
         for watch in sim.watches() {
             let receipts = (0..).zip(watch.iter()).filter_map(|(node, learned)| Some((node, learned?)));
-            self.receipts
-                .extend(receipts.map(|(node, learned)| (learned.at, watch.number, node, learned.from)));
+            self.receipts.extend(receipts.map(|(node, learned)| Receipt {
+                at: learned.at,
+                number: watch.number,
+                node,
+                from: learned.from,
+            }));
         }
         sort(&mut self.receipts);
         self.receipts.dedup();
@@ -59,9 +72,10 @@ impl FactLog {
             let fact = Fact::Changed { key, kind: place.kind(), cause, write, from: None };
             nodes[watch.node as usize].facts.records.push(FactRecord::new(watch.at, fact));
         }
-        for (at, number, node, from) in self.receipts {
+        for Receipt { at, number, node, from } in self.receipts {
             let Ok(index) = watches.binary_search_by_key(&number, |watch| watch.number) else { continue };
-            let (writer, sequence) = (watches[index].writer.clone(), watches[index].sequence);
+            let writer = watches[index].writer.clone();
+            let sequence = watches[index].sequence;
             let from = (from != node).then(|| sim.node(from).id.clone());
             let fact = Fact::Applied { writer, first: sequence, last: sequence, from };
             nodes[node as usize].facts.records.push(FactRecord::new(at, fact));

@@ -6,7 +6,7 @@ use crate::protocol::diagnostics;
 use crate::protocol::event_text::{self, Line, Topic};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::protocol::{
-    BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
+    Arrival, BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeInternals, NodeState, ReportOptions, Row, Spread, Text, Totals,
 };
 use crate::worker::recording::without_facts::request_of;
@@ -95,7 +95,8 @@ fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
     let watch = view_data::watch(sim, options);
     let totals = sim.totals();
     let node = options.node.filter(|node| *node < sim.nodes());
-    let (first, count) = options.rows.unwrap_or((0, 0));
+    let first = options.rows.start;
+    let count = options.rows.len() as u32;
     let suspected = suspicion_counts(sim);
     Text {
         totals: Totals {
@@ -120,7 +121,8 @@ fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
 /// limit, so that frequent message events cannot displace it. `cause` returns why the record with a given
 /// index changed a key.
 pub(crate) fn lines(records: &[TraceRecord], cause: &dyn Fn(usize) -> Option<ChangeCause>) -> Vec<Line> {
-    let (mut plain, mut highlights) = (PLAIN_MAX, [HIGHLIGHTS_MAX; Topic::ALL.len()]);
+    let mut plain = PLAIN_MAX;
+    let mut highlights = [HIGHLIGHTS_MAX; Topic::ALL.len()];
     let mut kept: Vec<(usize, &TraceRecord)> = records
         .iter()
         .enumerate()
@@ -192,9 +194,11 @@ fn node_faults(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
 
 fn spread(run: &Run, paths_cut: u32) -> Spread {
     let sim = &run.sim;
-    let (informed, up) = (sim.informed(), sim.up());
+    let informed = sim.informed();
+    let up = sim.up();
     let latest = sim.latest();
-    let last_us = latest.filter(|_| informed == up).and_then(|watch| {
+    let complete = if informed == up { latest } else { None };
+    let last_us = complete.and_then(|watch| {
         let learned = watch.iter().flatten().map(|learned| learned.at.as_micros());
         learned.max()
     });
@@ -270,7 +274,7 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         state: state(run, view),
         group: run.groups.get(view.index as usize).copied(),
         trouble: node_faults(&run.sim, view),
-        learned: learned.map(|learned| (learned.at.as_micros(), learned.hops)),
+        learned: learned.map(|learned| Arrival { at_us: learned.at.as_micros(), hops: learned.hops }),
         path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
         why: watch.and_then(|watch| missing_write::why(&run.sim, &run.loss_log, watch, view.index)),
         inside: view.engine.map(|engine| internals(&run.sim, engine, view.clock)),
@@ -279,7 +283,8 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
 }
 
 fn internals(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
-    let (sent, received) = (engine.stats().sent_total(), engine.stats().received_total());
+    let sent = engine.stats().sent_total();
+    let received = engine.stats().received_total();
     let count = |status| engine.members().iter().filter(|member| member.status == status).count() as u32;
     let store = engine.state();
     NodeInternals {

@@ -142,7 +142,8 @@ impl<'a> Case<'a> {
             return (Reason::Slow, format!("{name} is slow: it handles each message {late} late."));
         }
         if let Some(flight) = self.in_transit(node) {
-            let (kind, from) = (flight.kind.as_str(), self.name(flight.from));
+            let kind = flight.kind.as_str();
+            let from = self.name(flight.from);
             return (
                 Reason::InFlightToNode,
                 format!("A {kind} message with the write is in flight from {from} to {name}."),
@@ -172,7 +173,9 @@ impl<'a> Case<'a> {
             .filter(|loss| self.watch.learned(loss.from).is_some_and(|receipt| receipt.at <= loss.at))
         {
             let how = lost_how(loss.fate);
-            let (kind, from, at) = (loss.kind.as_str(), self.name(loss.from), seconds(loss.at.as_micros()));
+            let kind = loss.kind.as_str();
+            let from = self.name(loss.from);
+            let at = seconds(loss.at.as_micros());
             return (Reason::Lost, format!("The {kind} message from {from} to {name} {how} at {at}."));
         }
         self.upstream(node, up)
@@ -180,7 +183,8 @@ impl<'a> Case<'a> {
 
     /// Explains why the peer that should forward the write to `node` has not done so.
     fn upstream(&self, node: u32, up: u32) -> (Reason, String) {
-        let (name, id) = (self.name(node), self.sim.node(node).id);
+        let name = self.name(node);
+        let id = self.sim.node(node).id;
         let senders = self.senders.get_or_init(|| senders(self.sim, self.watch.node).unwrap_or_default());
         let sender = senders.get(node as usize).copied().flatten().filter(|from| *from != node);
         if let Some(from) = sender.filter(|from| self.has(*from)) {
@@ -190,7 +194,9 @@ impl<'a> Case<'a> {
                     format!("The expected sender, {}, has no link to {name} yet.", self.name(from)),
                 );
             }
-        } else if let Some(parent) = sender.filter(|_| up < UP_MAX) {
+        } else if up < UP_MAX
+            && let Some(parent) = sender
+        {
             let (reason, because) = self.reason(parent, up + 1);
             let parent = self.name(parent);
             return match reason {
@@ -301,7 +307,8 @@ impl<'a> Case<'a> {
         let is_active = |id| engine.members().status(id).is_some_and(Status::is_active);
         let queried =
             (0..self.sim.nodes()).filter(|&other| other != node && is_active(self.sim.node(other).id));
-        let (mut others, mut good) = (0_u32, 0_u32);
+        let mut others = 0_u32;
+        let mut good = 0_u32;
         for other in queried {
             others += 1;
             good +=
@@ -334,7 +341,8 @@ fn senders(sim: &Sim, writer: u32) -> Option<Vec<Option<u32>>> {
     }
     let members =
         Some(engine.members()).filter(|all| all.iter().all(|member| member.metadata.tags.is_empty()))?;
-    let (first, count) = (members.tree_position(engine.id())?, members.tree_count());
+    let first = members.tree_position(engine.id())?;
+    let count = members.tree_count();
     let at = |distance: u32| sim.index_of(&members.tree_at((first + distance) % count)?.id);
     let mut senders = vec![None; sim.nodes() as usize];
     let parents = rumormill_core::broadcast::senders(count, engine.config().tuning.links_max);

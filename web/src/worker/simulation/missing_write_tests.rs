@@ -190,9 +190,12 @@ fn predicted_sender_is_actual_sender() {
         for (node, why) in predictions.into_iter().filter(|(_, why)| why.reason == Reason::Upstream) {
             let from = records.learned(node).expect("the write has arrived").from;
             let pushes = links(&played.sim).into_iter().filter(|(_, to)| *to == node).map(|(from, _)| from);
-            let senders = pushes.filter(|_| strategy == Strategy::Tree).chain([from]);
+            let mut senders = vec![from];
+            if strategy == Strategy::Tree {
+                senders.extend(pushes);
+            }
             let sentence = why.because.trim_start_matches("The expected sender is ");
-            let mut names = senders.map(|from| played.sim.node(from).id.as_str());
+            let mut names = senders.into_iter().map(|from| played.sim.node(from).id.as_str());
             assert!(names.any(|name| sentence.starts_with(name)), "{strategy}, {zones}, {node}: {why:?}");
             named += 1;
         }
@@ -212,7 +215,8 @@ fn predictions_match_run() {
         vec![Act::CutOneWay { from: 0, to: 1 }, Act::CutOneWay { from: 0, to: 12 }],
         vec![Act::Partition { groups: vec![(0..8).collect(), (8..15).collect()] }],
     ];
-    let (mut never, mut timed) = (0, 0);
+    let mut never = 0;
+    let mut timed = 0;
     for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree] {
         for (trouble, loss_ppm) in troubles.iter().flat_map(|trouble| [(trouble, 0), (trouble, 200_000)]) {
             let mut played = Played::new(strategy, FREE, loss_ppm);
@@ -232,7 +236,9 @@ fn predictions_match_run() {
                 if next.starts_with("None") {
                     never += 1;
                     assert_eq!(learned, None, "{case}");
-                } else if let Some(learned) = learned.filter(|_| next.starts_with("The message arrives")) {
+                } else if next.starts_with("The message arrives")
+                    && let Some(learned) = learned
+                {
                     timed += 1;
                     assert!(
                         next.contains(&seconds(learned.since(at).as_micros())),
@@ -242,5 +248,6 @@ fn predictions_match_run() {
             }
         }
     }
-    assert!(never > 1_000 && timed > 100, "{never}, {timed}");
+    assert!(never > 1_000, "{never}, {timed}");
+    assert!(timed > 100, "{never}, {timed}");
 }

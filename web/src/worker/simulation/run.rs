@@ -77,7 +77,10 @@ impl Run {
     pub(super) fn landed_from_us(&self) -> u64 {
         let mut landed = self.sim.landed();
         let is_full = landed.len() >= LANDED_MAX as usize;
-        landed.next().filter(|_| is_full).map_or(0, |oldest| oldest.arrives_at.as_micros())
+        match landed.next() {
+            Some(oldest) if is_full => oldest.arrives_at.as_micros(),
+            _ => 0,
+        }
     }
 
     pub(super) fn moment(&self) -> Moment {
@@ -141,7 +144,7 @@ impl Run {
     /// millisecond.
     fn sample_step_us(&self, at_us: u64) -> u64 {
         let spreads = self.sim.informed() > 0 && self.sim.informed() < self.sim.up();
-        let latest = self.sim.latest().filter(|_| spreads);
+        let latest = if spreads { self.sim.latest() } else { None };
         let age_us = latest.map(|watch| at_us.saturating_sub(watch.at.as_micros()));
         age_us.map_or(self.sample_every_us, |age_us| (age_us / 32).clamp(SAMPLE_MIN_US, self.sample_every_us))
     }

@@ -299,7 +299,8 @@ impl Timeline {
 
     /// Applies operations in order. A rejected one does not affect the others.
     pub(super) fn apply_all(&mut self, operations: Vec<Operation>) {
-        let (more, branches) = (operations.len().saturating_sub(1), self.lines.len());
+        let more = operations.len().saturating_sub(1);
+        let branches = self.lines.len();
         let mut refused = None;
         for operation in operations {
             self.apply(operation);
@@ -332,7 +333,8 @@ impl Timeline {
             return true;
         }
         self.current = branch;
-        (self.pending.branches, self.pending.series) = (true, true);
+        self.pending.branches = true;
+        self.pending.series = true;
         let to_us = self.run.now_us().min(self.line().end.us);
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             self.restore(at);
@@ -431,8 +433,10 @@ impl Timeline {
         let line = BranchState { name, parent: Some(self.current), from, end: from, log, series };
         self.current = self.lines.len();
         self.lines.push(line);
-        (self.pending.branches, self.pending.series) = (true, true);
-        (self.pending.samples, self.pending.done) = (Vec::new(), Vec::new());
+        self.pending.branches = true;
+        self.pending.series = true;
+        self.pending.samples = Vec::new();
+        self.pending.done = Vec::new();
     }
 
     /// Returns the index of the latest snapshot whose position satisfies `will_do`. It searches the current
@@ -451,7 +455,8 @@ impl Timeline {
             }
             let line = &self.lines[branch];
             let Some(parent) = line.parent else { return best };
-            (branch, upto) = (parent, upto.min(line.from));
+            branch = parent;
+            upto = upto.min(line.from);
         }
     }
 
@@ -540,7 +545,8 @@ impl Timeline {
             return Some(at - 1);
         }
         loop {
-            let (parent, from) = (self.lines[branch].parent?, self.lines[branch].from);
+            let parent = self.lines[branch].parent?;
+            let from = self.lines[branch].from;
             let is_before = |snapshot: &Snapshot| snapshot.branch == parent && snapshot.moment <= from;
             if let Some(before) = self.snapshots.iter().rposition(is_before) {
                 return Some(before);

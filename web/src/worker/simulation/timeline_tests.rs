@@ -150,7 +150,8 @@ fn snapshots_are_bounded_and_dense_near_position() {
         play(&mut timeline, second * 1_000_000);
     }
     let (snapshots, bytes) = timeline.snapshot_usage();
-    assert!(bytes <= KEPT_BYTES && snapshots >= 20, "{snapshots} snapshots of {bytes} bytes");
+    assert!(bytes <= KEPT_BYTES, "{snapshots} snapshots of {bytes} bytes");
+    assert!(snapshots >= 20, "{snapshots} snapshots of {bytes} bytes");
     let events: Vec<u64> = timeline.snapshots.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
     assert_eq!(events[0], 0, "the start is kept");
@@ -175,11 +176,8 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
     }
     let events = timeline.run.moment().events;
     assert_eq!(timeline.snapshot_usage().0, KEPT_MIN);
-    assert!(
-        events > 10 * SPACING_EVENTS && timeline.made > 5,
-        "{events} events, {} snapshots",
-        timeline.made
-    );
+    assert!(events > 10 * SPACING_EVENTS, "{events} events, {} snapshots", timeline.made);
+    assert!(timeline.made > 5, "{events} events, {} snapshots", timeline.made);
     assert!(timeline.made <= events / SPACING_EVENTS + 1, "{} snapshots in {events} events", timeline.made);
 }
 

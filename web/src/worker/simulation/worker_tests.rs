@@ -29,7 +29,7 @@ fn write(node: u32, value: &str) -> Operation {
 }
 
 fn text() -> ReportOptions {
-    ReportOptions { text: true, node: Some(2), rows: Some((1, 2)), ..ReportOptions::default() }
+    ReportOptions { text: true, node: Some(2), rows: 1..3, ..ReportOptions::default() }
 }
 
 #[test]
@@ -45,10 +45,12 @@ fn frames_report_write_propagation() {
     assert_eq!(after.now_us, 5_000_000);
     assert_eq!(after.done, [(500_000, write(0, "red"))]);
     assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
-    assert!(after.spread.converged && after.spread.complete_us > Some(500_000));
+    assert!(after.spread.converged);
+    assert!(after.spread.complete_us > Some(500_000));
     assert!(after.marks.iter().all(|mark| mark.write == WriteState::Has && mark.state == NodeState::Alive));
     let times: Vec<u64> = after.samples.iter().map(|sample| sample.at_us).collect();
-    assert!(times.is_sorted() && times.len() > 100, "{} samples", times.len());
+    assert!(times.is_sorted(), "{} samples", times.len());
+    assert!(times.len() > 100, "{} samples", times.len());
     let text = after.text.expect("the data was requested");
     let inside = text.node.expect("node 2 exists").inside.expect("the node is running");
     assert_eq!((inside.entries[0].key.as_str(), inside.entries[0].value.as_str()), ("color", "\"red\""));
@@ -90,7 +92,8 @@ fn tick_ends_at_time_budget() {
         worker
             .execute(Request::new(PlaybackCommand::Advance { to_us: 60_000_000 }, ReportOptions::default())),
     );
-    assert!(report.now_us > 0 && report.now_us < 60_000_000, "{}", report.now_us);
+    assert!(report.now_us > 0, "{}", report.now_us);
+    assert!(report.now_us < 60_000_000, "{}", report.now_us);
     assert!(report.took_us > 0);
 }
 
