@@ -55,7 +55,7 @@ impl Figure {
         let figure = match view_kind {
             ViewKind::Ring => ring(&cluster, size),
             ViewKind::Tree => tree(&cluster, size),
-            ViewKind::Propagation => way(&cluster, size),
+            ViewKind::Propagation => propagation_tree(&cluster, size),
             ViewKind::Grid => grid(&cluster, size),
             ViewKind::Zones => zones(&cluster, size),
             ViewKind::Matrix | ViewKind::Sequence | ViewKind::Table | ViewKind::Writes => Self::default(),
@@ -112,7 +112,7 @@ fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
 }
 
 fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
-    let Some(tree) = cluster.tree else { return way(cluster, size) };
+    let Some(tree) = cluster.tree else { return propagation_tree(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
     // Nodes that do not forward writes take the last positions in the tree.
     let (active, others): (Vec<(u32, bool)>, _) =
@@ -125,7 +125,7 @@ fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     figure
 }
 
-fn way(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn propagation_tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let mut parents = cluster.parents.clone();
     parents.resize(cluster.names.len(), None);
     let layout = cluster.in_rows(size, &|_, width, height| Layout::by_parents(&parents, width, height));

@@ -137,7 +137,7 @@ fn color(palette: &Palette, color: Color) -> &'static str {
         Color::Left => palette.left,
         Color::Fresh => palette.fresh,
         Color::FreshSoft => palette.fresh_soft,
-        Color::Talk => palette.talk,
+        Color::Talk => palette.control_message,
         Color::Focus => palette.focus,
         Color::Band => palette.band,
     }

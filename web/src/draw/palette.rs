@@ -13,7 +13,7 @@ pub struct Palette {
     pub left: &'static str,
     pub fresh: &'static str,
     pub fresh_soft: &'static str,
-    pub talk: &'static str,
+    pub control_message: &'static str,
     pub focus: &'static str,
     pub band: &'static str,
 }
@@ -28,7 +28,7 @@ pub const LIGHT: Palette = Palette {
     left: "#8a8f98",
     fresh: "#007a5a",
     fresh_soft: "#007a5a1f",
-    talk: "#8c97a6",
+    control_message: "#8c97a6",
     focus: "#15191f",
     band: "#0072b2",
 };
@@ -43,7 +43,7 @@ pub const DARK: Palette = Palette {
     left: "#8b949e",
     fresh: "#34d399",
     fresh_soft: "#34d39926",
-    talk: "#66727f",
+    control_message: "#66727f",
     focus: "#e6edf3",
     band: "#56b4e9",
 };

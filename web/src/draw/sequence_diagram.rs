@@ -23,7 +23,7 @@ pub struct Diagram {
     /// The index in `lanes` of the node that the user has selected, if any.
     pub selected: Option<usize>,
     /// The ID of the message that the user is inspecting.
-    pub looked: Option<u64>,
+    pub inspected_message: Option<u64>,
     /// The time at the right edge of the diagram.
     pub now_us: u64,
     /// The length of time between the left and right edges of the diagram.
@@ -147,7 +147,7 @@ impl Diagram {
 
     /// Returns the endpoints of the visible part of a message's line, and whether the message has arrived.
     /// Returns `None` if the message is outside the displayed time range.
-    fn way(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
+    fn message_line(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
         let known_us = message.sent_us.or(message.came_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
         // The sender's and receiver's clocks can differ. Clamp the arrival time so that a message never
@@ -175,7 +175,7 @@ impl Diagram {
     pub fn hit(&self, point: Point) -> Option<Hit> {
         let scale = self.scale();
         let near = self.messages.iter().filter_map(|message| {
-            let (from, to, _) = self.way(scale, message)?;
+            let (from, to, _) = self.message_line(scale, message)?;
             let away = distance_to_line(point, from, to);
             (away <= MESSAGE_REACH_PX).then_some((away, message.id))
         });
@@ -299,7 +299,7 @@ impl Diagram {
     }
 
     fn slants(&self, scale: Scale) -> Vec<Layer> {
-        let mut talk = Vec::new();
+        let mut control_lines = Vec::new();
         let mut carrying = Vec::new();
         let mut heads = Vec::new();
         let mut open_talk = Vec::new();
@@ -310,8 +310,8 @@ impl Diagram {
         let mut lost_ends = Vec::new();
         let mut chosen = Vec::new();
         for message in &self.messages {
-            let Some((from, to, is_there)) = self.way(scale, message) else { continue };
-            if self.looked == Some(message.id) {
+            let Some((from, to, is_there)) = self.message_line(scale, message) else { continue };
+            if self.inspected_message == Some(message.id) {
                 chosen.push((from, to));
             }
             match (message.is_lost, message.is_payload, message.came_us.is_some()) {
@@ -326,7 +326,7 @@ impl Diagram {
                     }
                 }
                 (_, false, true) => {
-                    talk.push((from, to));
+                    control_lines.push((from, to));
                     if is_there && has_heads {
                         talk_heads.extend(head(from, to, 4.0));
                     }
@@ -338,7 +338,7 @@ impl Diagram {
         let [rings, slashes] = super::nodes::lost_messages(3.5, lost_ends);
         vec![
             layer(Color::Focus, 0.35, Ink::Stroke(6.0), Shapes::Lines(chosen)),
-            layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(talk)),
+            layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(control_lines)),
             layer(Color::Talk, 1.0, Ink::Stroke(1.0), Shapes::Lines(talk_heads)),
             layer(Color::Talk, 0.7, Ink::Dashed(1.0), Shapes::Lines(open_talk)),
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(carrying)),
@@ -430,39 +430,40 @@ mod tests {
     #[test]
     fn message_slants_only_if_both_times_are_known() {
         let diagram = diagram(Vec::new());
-        let way = |sent_us, came_us| diagram.way(diagram.scale(), &message(1, sent_us, came_us, false));
-        let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("the message is visible");
+        let message_line =
+            |sent_us, came_us| diagram.message_line(diagram.scale(), &message(1, sent_us, came_us, false));
+        let (from, to, is_there) = message_line(Some(12 * S), Some(13 * S)).expect("the message is visible");
         assert!(is_there);
         assert!((to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
-        let (from, to, _) = way(None, Some(15 * S)).expect("the message is visible");
+        let (from, to, _) = message_line(None, Some(15 * S)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "the send time is unknown");
-        let (from, to, _) = way(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
+        let (from, to, _) = message_line(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "a message cannot arrive before it is sent");
-        assert_eq!(way(Some(2 * S), None), None, "the message is before the window");
+        assert_eq!(message_line(Some(2 * S), None), None, "the message is before the window");
         for (sent_us, came_us) in [(Some(20 * S), None), (None, Some(20 * S))] {
-            let (from, to, _) = way(sent_us, came_us).expect("the message is visible");
+            let (from, to, _) = message_line(sent_us, came_us).expect("the message is visible");
             assert_eq!(
                 (from.y, to.y),
                 (diagram.y(0), diagram.y(2)),
                 "a message at the right edge is drawn in full"
             );
         }
-        let (from, _, _) = way(Some(9 * S), Some(11 * S)).expect("the arrival is visible");
+        let (from, _, _) = message_line(Some(9 * S), Some(11 * S)).expect("the arrival is visible");
         assert!((from.x - diagram.scale().left).abs() < 0.1, "the message is clipped at the left edge");
     }
 
     #[test]
     fn in_flight_and_lost_messages_end_early() {
         let diagram = diagram(Vec::new());
-        let way = |came_us, is_lost| {
-            diagram.way(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
+        let message_line = |came_us, is_lost| {
+            diagram.message_line(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
         };
-        let (_, to, is_there) = way(21 * S, false).expect("the message is visible");
+        let (_, to, is_there) = message_line(21 * S, false).expect("the message is visible");
         assert!(!is_there);
         assert!((to.x - diagram.scale().x(20 * S)).abs() < 0.1);
         assert!(to.y < diagram.y(2));
-        let (_, to, is_there) = way(20 * S, true).expect("the message is visible");
+        let (_, to, is_there) = message_line(20 * S, true).expect("the message is visible");
         assert!(!is_there);
         assert!(to.y > diagram.y(0));
         assert!(to.y < diagram.y(2));
@@ -492,7 +493,7 @@ mod tests {
     fn click_hits_message_or_lane() {
         let diagram = diagram(vec![message(7, Some(12 * S), Some(13 * S), false)]);
         let (from, to, _) =
-            diagram.way(diagram.scale(), &diagram.messages[0]).expect("the message is visible");
+            diagram.message_line(diagram.scale(), &diagram.messages[0]).expect("the message is visible");
         assert_eq!(diagram.hit(from.toward(to, 0.3)), Some(Hit::Message(7)));
         assert_eq!(diagram.hit(Point::new(5.0, diagram.y(1))), Some(Hit::Node(1)));
         assert_eq!(diagram.hit(Point::new(5.0, 299.0)), None);

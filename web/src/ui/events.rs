@@ -1,6 +1,6 @@
 //! The event list, newest first, with search and filters. The caller stores the events.
 
-use super::{Empty, Panel, in_parts};
+use super::{Empty, Panel, isolate_bidi};
 use crate::browser::element;
 use crate::protocol::event_text::{Filter, FilterEdit, Topic};
 use yew::prelude::*;
@@ -82,9 +82,9 @@ pub fn row(
         <li {key} class="event" data-kind={kind}>
             <time class="num mono">{ time }</time>
             if inspect.is_some() {
-                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ in_parts(&text) }</button>
+                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ isolate_bidi(&text) }</button>
             } else {
-                <span>{ in_parts(&text) }</span>
+                <span>{ isolate_bidi(&text) }</span>
             }
         </li>
     }

@@ -32,7 +32,7 @@ pub use keys::key_list;
 pub use latest::{Latest, use_latest};
 pub use menu::Menu;
 pub use message::message_ends;
-pub use name::{in_parts, one_line};
+pub use name::{isolate_bidi, one_line};
 pub use notice::{Announcer, Empty, Notice};
 pub use panel::{Panel, back, close, nav_row};
 pub use segmented::{Choice, Segmented};

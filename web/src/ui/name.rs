@@ -9,12 +9,12 @@ const TAIL: usize = 13;
 /// Renders a name on one line, eliding the middle if it does not fit.
 pub fn one_line(name: &str) -> Html {
     let (head, tail) = name.split_at(tail_start(name).unwrap_or(name.len()));
-    html! { <span class="one-line" title={name.to_owned()}>{ in_parts(head) }{ in_parts(tail) }</span> }
+    html! { <span class="one-line" title={name.to_owned()}>{ isolate_bidi(head) }{ isolate_bidi(tail) }</span> }
 }
 
 /// Renders a name with each piece of right-to-left text in its own `<bdi>` element. Otherwise the browser
 /// would reorder adjacent digits and punctuation, and different names could look identical.
-pub fn in_parts(name: &str) -> Html {
+pub fn isolate_bidi(name: &str) -> Html {
     html! {
         <bdi dir="ltr">{ for parts(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
             true => html! { <bdi>{ part }</bdi> },
@@ -49,7 +49,7 @@ fn tail_start(name: &str) -> Option<usize> {
     let is_plain = !name.chars().any(is_right_to_left);
     let is_cut = |at: &usize| is_plain || name[..*at].ends_with(|letter: char| letter.is_ascii_punctuation());
     let starts = name.char_indices().rev().take(TAIL).map(|(at, _)| at);
-    starts.filter(is_cut).last().filter(|_| name.chars().count() > 2 * TAIL)
+    if name.chars().count() > 2 * TAIL { starts.filter(is_cut).last() } else { None }
 }
 
 #[cfg(test)]

@@ -92,7 +92,9 @@ impl Gathering {
             }
             records.extend(before(member, past));
             records.extend(
-                past.records.iter().map(|record| TraceRecord { at: here(past, record), ..record.clone() }),
+                past.records
+                    .iter()
+                    .map(|record| TraceRecord { at: to_local_clock(past, record), ..record.clone() }),
             );
         }
         if records.is_empty() {
@@ -114,7 +116,7 @@ impl Gathering {
 }
 
 /// Returns the record's timestamp on the connected node's clock.
-fn here(past: &PastView, record: &TraceRecord) -> Instant {
+fn to_local_clock(past: &PastView, record: &TraceRecord) -> Instant {
     Instant::from_micros(past.here_us(record.at.as_micros()))
 }
 
@@ -159,7 +161,7 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
             events.push(Event::LinkUp { peer: view.id.clone(), dialed: false });
         }
     }
-    let at = here(past, first);
+    let at = to_local_clock(past, first);
     let record = |event| TraceRecord { at, node: Some(member.clone()), event: TraceEvent::Node(event) };
     events.into_iter().map(record).collect()
 }

@@ -6,7 +6,7 @@ use crate::live::model::link::Link;
 use crate::live::model::services::Counts;
 use crate::live::model::values::{JsonType, as_text, direction, is_sensitive, json_type, shown, shown_key};
 use crate::live::screen::Screen;
-use crate::ui::{Column, Table, Tone, in_parts};
+use crate::ui::{Column, Table, Tone, isolate_bidi};
 use rumormill_api::exact::Json;
 use rumormill_core::NodeId;
 use yew::prelude::*;
@@ -68,7 +68,7 @@ pub(in crate::live) fn instance_link(screen: &Screen, node: &NodeId, id: &str) -
 }
 
 pub(in crate::live) fn key_link(screen: &Screen, key: &str) -> Html {
-    html! { <a class="mono" href={screen.link.to_key(key).href()}>{ in_parts(&shown_key(key)) }</a> }
+    html! { <a class="mono" href={screen.link.to_key(key).href()}>{ isolate_bidi(&shown_key(key)) }</a> }
 }
 
 /// Joins items with commas, and replaces those beyond `count` by their number.

@@ -15,7 +15,7 @@ use crate::live::panel::code_field::LineNumbers;
 use crate::live::panel::diff::Diff;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::live::session::clock_ms;
-use crate::ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, in_parts, use_latest};
+use crate::ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, isolate_bidi, use_latest};
 use rumormill_api::Role;
 use rumormill_api::exact::{Command, Json};
 use std::rc::Rc;
@@ -265,7 +265,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
 }
 
 fn outcome(request: &WriteRequest, view: &View) -> Html {
-    let key = in_parts(&shown_key(request.command.key()));
+    let key = isolate_bidi(&shown_key(request.command.key()));
     let value = |value: &Json| cells::value(value, &first_line(&shown(value)));
     let what = match &request.command {
         Command::Set { value: new, .. } | Command::Put { value: new, .. } => {

@@ -13,7 +13,7 @@ use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::{Confirm, Done};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::{Button, IconName, Tone, in_parts};
+use crate::ui::{Button, IconName, Tone, isolate_bidi};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use rumormill_core::store::RESERVED_PREFIX;
@@ -76,7 +76,7 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
     });
     html! {
         <header class="live-heading">
-            <h2 class="mono" data-testid="live-key-title">{ in_parts(&shown_key(key)) }</h2>
+            <h2 class="mono" data-testid="live-key-title">{ isolate_bidi(&shown_key(key)) }</h2>
             <div class="buttons">
                 <a class="button" href={screen.link.to(Tab::Keys).href()} data-testid="live-new-key">{ if screen.can_write { "New key" } else { "Close" } }</a>
                 if screen.can_write && view.entries_of(key).next().is_some() {

@@ -219,7 +219,7 @@ impl Canvases {
             window_us: view.display.window_us,
             clock: view.epoch_us().map_or(Clock::Reads, Clock::TimeOfDay),
             selected: self.lanes.iter().position(|lane| Some(*lane) == view.selection.node),
-            looked: view.selection.message_line.as_ref().map(|line| line.flight.id),
+            inspected_message: view.selection.message_line.as_ref().map(|line| line.flight.id),
             size: self.painters[0].size(),
             ..diagram
         }
