@@ -9,6 +9,7 @@ use crate::{
     compare::Compare,
     lab::{Lab, LabInput, model::story},
     live::{Link, Live, dial::credentials},
+    replay::Replay,
     route::{Route, Section},
     theme::Theme,
     ui::{Button, ButtonKind, IconName, Menu, Notice, Tone},
@@ -138,7 +139,7 @@ impl Component for App {
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
-                        { for Section::ALL.into_iter().filter(|it| it.is_main() || self.is_visible(*it)).map(|it| self.tab(it)) }
+                        { for Section::ALL.into_iter().filter(|section| section.is_main() || self.is_visible(*section)).map(|section| self.tab(section)) }
                     </nav>
                     // Changing `key` makes Yew recreate the menu, so the menu closes on every navigation.
                     <Menu key={self.route.to_string()} label="More" id="more">
@@ -170,7 +171,7 @@ impl Component for App {
 impl App {
     /// Returns the route at which the user last left the dashboard section `section`.
     fn last(&self, section: Section) -> Route {
-        let query = self.visited[section as usize].as_deref().filter(|_| keeps_query(section));
+        let query = if keeps_query(section) { self.visited[section as usize].as_deref() } else { None };
         Route::to(section, query.unwrap_or_default())
     }
 
@@ -213,7 +214,10 @@ impl App {
         let is_new = requested.is_none() || self.visited[Section::Live as usize].is_none();
         let mut route = requested.unwrap_or_else(|| Route::to(first, ""));
         // If the URL names no node, the Live section connects to the node that served the dashboard.
-        if let Some(own) = self.own_node.as_ref().filter(|_| route.section == Section::Live && is_new) {
+        if route.section == Section::Live
+            && is_new
+            && let Some(own) = self.own_node.as_ref()
+        {
             let link = Link::parse(&route.query);
             if link.node.is_none() {
                 route = Route::to(Section::Live, &Link { node: Some(own.to_string()), ..link }.to_string());
@@ -264,10 +268,10 @@ impl App {
         let on_cluster = link.callback(|cluster| Msg::ToLab(LabInput::Cluster(cluster)));
         let content = match section {
             Section::Lab => html! {
-                <Lab {active} {is_dark} {query} {on_query} {on_run} input={self.input.clone()} />
+                <Lab {active} {is_dark} {query} {on_query} input={self.input.clone()} />
             },
             Section::Replay => html! {
-                <Lab {active} {is_dark} {query} {on_query} {on_run} is_replay=true file={self.dropped.clone()} />
+                <Replay {active} {is_dark} {query} {on_query} {on_run} file={self.dropped.clone()} />
             },
             Section::Compare => html! { <Compare {active} {query} {on_query} on_play={on_cluster} /> },
             Section::Live => html! {

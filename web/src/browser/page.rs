@@ -121,7 +121,7 @@ pub fn store_in_tab(key: &str, text: &str) -> bool {
 pub fn can_store() -> bool {
     const PROBE: &str = "rumormill.probe";
     let can = store(PROBE, "1");
-    if let Some(storage) = storage().filter(|_| can) {
+    if can && let Some(storage) = storage() {
         let _ = storage.remove_item(PROBE);
     }
     can
@@ -281,7 +281,7 @@ pub fn to_top() {
 
 /// Scrolls the page so that the top of the element matching the selector `css` is in the upper half of the
 /// viewport. Does nothing if the element is hidden.
-pub fn lift(css: &str) {
+pub fn scroll_into_view(css: &str) {
     let element = select(css);
     let (Some(element), Some(height)) = (element, window().inner_height().ok().and_then(|h| h.as_f64()))
     else {
@@ -302,10 +302,22 @@ pub fn reveal_across(css: &str) {
     else {
         return;
     };
-    let (place, room) = (element.get_bounding_client_rect(), around.get_bounding_client_rect());
+    let place = element.get_bounding_client_rect();
+    let room = around.get_bounding_client_rect();
     let beyond = (place.right() - room.right()).max(0.0) + (place.left() - room.left()).min(0.0);
     if beyond != 0.0 {
         around.set_scroll_left(around.scroll_left() + beyond as i32);
+    }
+}
+
+/// Scrolls the element matching `container` vertically to centre the one matching `css`, unless that is visible.
+pub fn reveal_within(container: &str, css: &str) {
+    let Some((container, element)) = select(container).zip(select(css)) else { return };
+    let visible = container.get_bounding_client_rect();
+    let place = element.get_bounding_client_rect();
+    if place.top() < visible.top() || place.bottom() > visible.bottom() {
+        let offset = place.top() - visible.top() - visible.height() / 2.0;
+        container.set_scroll_top(container.scroll_top() + offset as i32);
     }
 }
 

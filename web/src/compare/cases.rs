@@ -4,10 +4,10 @@
 
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::format::{counted, span};
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Errors, Field, Setup};
-use crate::runs::Plan;
-use crate::share::packed::{pack, unpack};
+use crate::packed::{pack, unpack};
+use crate::protocol::Operation;
+use crate::setup::{Errors, Field, Setup};
+use crate::worker::batch::Plan;
 use rumormill_core::{Mode, Strategy};
 
 /// The times of the warm-up writes that precede the measured write. A new cluster would give unrepresentative
@@ -169,7 +169,8 @@ pub fn read(query: &str) -> (Setup, bool) {
 mod tests {
     use super::*;
     use crate::compare::summary::cells;
-    use crate::runs::queue::{Queue, tests::work};
+    use crate::worker::batch::queue::Queue;
+    use crate::worker::batch::queue::tests::work;
 
     #[test]
     fn every_case_ends_with_same_write_at_any_size() {
@@ -186,7 +187,7 @@ mod tests {
         assert_eq!([1, 2, 5, 100].map(|nodes| Case::Crashes.script(nodes).len()), [4, 5, 5, 14]);
         let lossy = Setup::default().with(Field::Loss, "20");
         assert_eq!(
-            [Setup::default(), lossy.clone()].map(|it| Case::Loss.title(&it)),
+            [Setup::default(), lossy.clone()].map(|setup| Case::Loss.title(&setup)),
             ["10% loss", "20% loss"]
         );
         assert_eq!(Case::Baseline.setup(&lossy, Strategy::Tree).text(Field::Loss), "0");
@@ -217,7 +218,7 @@ mod tests {
     #[test]
     fn parameters_show_that_trees_differ_in_width() {
         let [hybrid, tree, random, _] =
-            STRATEGIES.map(|it| parameters(&Setup::default(), it).unwrap_or_default());
+            STRATEGIES.map(|strategy| parameters(&Setup::default(), strategy).unwrap_or_default());
         assert_eq!(
             [hybrid, tree, random],
             ["The writer sends to 13 peers.", "2 children per node.", "1 peer every 1.0 s."]

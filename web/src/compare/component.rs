@@ -6,11 +6,11 @@ use super::cell::{curve, end_us, took, worst};
 use super::summary::{Cell, Cells, cells, recommendation};
 use crate::browser::page;
 use crate::format::bytes;
-use crate::lab::model::handoff::Handoff;
-use crate::lab::wire::setup::{Errors, Field, Setup, Variation};
-use crate::runs::{WorkerEvent, Workers};
-use crate::ui::settings::{explained, number, title};
+use crate::handoff::Handoff;
+use crate::setup::{Errors, Field, Setup, Variation};
+use crate::ui::settings::{explanation, number, title};
 use crate::ui::{Announcer, Button, Notice, Tone};
+use crate::worker::batch::{WorkerEvent, Workers};
 use rumormill_core::Strategy;
 use std::rc::Rc;
 use yew::prelude::*;
@@ -124,7 +124,8 @@ impl Component for Compare {
         let (done, all) = self.workers.queue().progress();
         let recommendation = recommendation(&self.cells);
         let so_far = if done < all { "Preliminary: " } else { "" };
-        let announcement = recommendation.clone().filter(|_| done == all).unwrap_or_default();
+        let announcement =
+            if done == all { recommendation.clone().unwrap_or_default() } else { String::new() };
         let varies = if self.setup.variation == Variation::Fixed { "fixed" } else { "variable" };
         let on = ctx.link();
         let field =
@@ -202,12 +203,12 @@ impl Compare {
                 <tr key={strategy.as_str()}>
                     <th scope="row">
                         { title(strategy.as_str()) }
-                        <p class="field-hint">{ explained(strategy) }{ " " }<b>{ parameters(&self.setup, strategy) }</b></p>
+                        <p class="field-hint">{ explanation(strategy) }{ " " }<b>{ parameters(&self.setup, strategy) }</b></p>
                     </th>
                     { for cells.iter().zip(Case::ALL).enumerate().map(|(column, (cell, case))| html! {
                         <td key={case.as_str()} data-title={case.title(&self.setup)}>
                             if let Some(cell) = cell {
-                                { shown(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
+                                { result_cell(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
                             }
                         </td>
                     }) }
@@ -237,7 +238,7 @@ impl Compare {
 }
 
 /// Renders a cell of the result table. Clicking it plays the cell's median simulation run in the Lab.
-fn shown(
+fn result_cell(
     cell: &Cell,
     end_us: Option<u64>,
     of: (Strategy, Case),

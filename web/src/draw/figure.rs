@@ -55,7 +55,7 @@ impl Figure {
         let figure = match view_kind {
             ViewKind::Ring => ring(&cluster, size),
             ViewKind::Tree => tree(&cluster, size),
-            ViewKind::Propagation => way(&cluster, size),
+            ViewKind::Propagation => propagation_tree(&cluster, size),
             ViewKind::Grid => grid(&cluster, size),
             ViewKind::Zones => zones(&cluster, size),
             ViewKind::Matrix | ViewKind::Sequence | ViewKind::Table | ViewKind::Writes => Self::default(),
@@ -112,7 +112,7 @@ fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
 }
 
 fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
-    let Some(tree) = cluster.tree else { return way(cluster, size) };
+    let Some(tree) = cluster.tree else { return propagation_tree(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
     // Nodes that do not forward writes take the last positions in the tree.
     let (active, others): (Vec<(u32, bool)>, _) =
@@ -125,7 +125,7 @@ fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     figure
 }
 
-fn way(cluster: &Cluster, size: (f32, f32)) -> Figure {
+fn propagation_tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let mut parents = cluster.parents.clone();
     parents.resize(cluster.names.len(), None);
     let layout = cluster.in_rows(size, &|_, width, height| Layout::by_parents(&parents, width, height));
@@ -139,11 +139,12 @@ fn grid(cluster: &Cluster, size: (f32, f32)) -> Figure {
 }
 
 fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
-    let (discs, layout) = cluster.zones.lay_out(size);
+    let (discs, layout) =
+        if cluster.observer.is_some() { cluster.zones.fill(size) } else { cluster.zones.lay_out(size) };
     // The node to which the dashboard is connected has a circle around it, so move the labels down to clear
     // the circle.
     let names_px = if cluster.observer.is_some() { 4.0 } else { 0.0 };
-    Figure { layout: Layout { names_px, ..layout }, discs, ..Figure::default() }
+    Figure { discs, ..Figure::with_edges(Layout { names_px, ..layout }, &cluster.connections) }
 }
 
 impl Cluster {
@@ -170,7 +171,8 @@ mod tests {
     #[test]
     fn tree_places_nodes_below_sender_when_one_is_down() {
         let tree_order = (0..50).map(|node| (node, node != 7)).collect();
-        let (names, tree) = (vec!["n".into(); 50], Some(BroadcastTree::FromFirst { links_max: 64 }));
+        let names = vec!["n".into(); 50];
+        let tree = Some(BroadcastTree::FromFirst { links_max: 64 });
         let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
         let figure = Figure::new(ViewKind::Tree, cluster, (900.0, 500.0));
         assert_eq!((figure.lines.len(), figure.back.len()), (48, 0));
@@ -181,7 +183,7 @@ mod tests {
         let names: Vec<String> = (1..=5).map(|node| format!("n{node}")).collect();
         let zones = Zones { titles: vec![Default::default()], of_nodes: vec![0; 5], outliers: vec![] };
         let cluster = Cluster { names, name_chars_max: 6, zones, ..Cluster::default() };
-        for view_kind in ViewKind::all().filter(|it| it.has_positions()) {
+        for view_kind in ViewKind::all().filter(|kind| kind.has_positions()) {
             assert_eq!(
                 Figure::new(view_kind, cluster.clone(), (900.0, 500.0)).names.len(),
                 5,

@@ -46,7 +46,9 @@ impl Painter {
     /// Repaints the canvas, unless the layers and theme are unchanged.
     pub fn paint(&mut self, layers: Vec<Layer>, is_dark: bool) {
         let wanted = (layers, is_dark);
-        if let Some(canvas) = self.canvas.as_mut().filter(|_| self.painted != wanted) {
+        if let Some(canvas) = self.canvas.as_mut()
+            && self.painted != wanted
+        {
             paint(canvas, &wanted.0, Palette::of(is_dark));
             self.painted = wanted;
         }
@@ -135,7 +137,7 @@ fn color(palette: &Palette, color: Color) -> &'static str {
         Color::Left => palette.left,
         Color::Fresh => palette.fresh,
         Color::FreshSoft => palette.fresh_soft,
-        Color::Talk => palette.talk,
+        Color::Talk => palette.control_message,
         Color::Focus => palette.focus,
         Color::Band => palette.band,
     }

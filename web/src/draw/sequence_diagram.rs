@@ -23,7 +23,7 @@ pub struct Diagram {
     /// The index in `lanes` of the node that the user has selected, if any.
     pub selected: Option<usize>,
     /// The ID of the message that the user is inspecting.
-    pub looked: Option<u64>,
+    pub inspected_message: Option<u64>,
     /// The time at the right edge of the diagram.
     pub now_us: u64,
     /// The length of time between the left and right edges of the diagram.
@@ -147,7 +147,7 @@ impl Diagram {
 
     /// Returns the endpoints of the visible part of a message's line, and whether the message has arrived.
     /// Returns `None` if the message is outside the displayed time range.
-    fn way(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
+    fn message_line(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
         let known_us = message.sent_us.or(message.came_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
         // The sender's and receiver's clocks can differ. Clamp the arrival time so that a message never
@@ -175,7 +175,7 @@ impl Diagram {
     pub fn hit(&self, point: Point) -> Option<Hit> {
         let scale = self.scale();
         let near = self.messages.iter().filter_map(|message| {
-            let (from, to, _) = self.way(scale, message)?;
+            let (from, to, _) = self.message_line(scale, message)?;
             let away = distance_to_line(point, from, to);
             (away <= MESSAGE_REACH_PX).then_some((away, message.id))
         });
@@ -203,7 +203,8 @@ impl Diagram {
     /// Returns the drawing layers for the time axis, and for the marker of the time range for which no data
     /// is available.
     fn moments(&self, scale: Scale) -> Vec<Layer> {
-        let (left, bottom) = (scale.left, self.bottom());
+        let left = scale.left;
+        let bottom = self.bottom();
         // A time of day is about twice as wide as a number of seconds.
         let label_px = if matches!(self.clock, Clock::TimeOfDay(_)) { 2.0 * MOMENT_PX } else { MOMENT_PX };
         let most = (scale.wide / label_px).max(1.0) as u64;
@@ -216,7 +217,8 @@ impl Diagram {
             Clock::Reads => self.now_us / step * step,
             Clock::TimeOfDay(epoch_us) => self.now_us.saturating_sub((epoch_us % step + self.now_us) % step),
         };
-        let (mut ticks, mut words) = (Vec::new(), Vec::new());
+        let mut ticks = Vec::new();
+        let mut words = Vec::new();
         for count in 0..=self.window_us / step {
             let Some(at_us) = last_us.checked_sub(count * step) else { break };
             let x = scale.x(at_us);
@@ -230,7 +232,8 @@ impl Diagram {
             };
             words.push((Point::new(x, bottom + 12.0), name));
         }
-        let (mut unknown, mut why) = (Vec::new(), Vec::new());
+        let mut unknown = Vec::new();
+        let mut why = Vec::new();
         if let Some((until_us, words)) = self.unknown {
             let until = scale.x(until_us).min(scale.right());
             if until > left {
@@ -249,9 +252,12 @@ impl Diagram {
     }
 
     fn phases(&self, scale: Scale) -> Vec<Layer> {
-        let (left, right) = (scale.left, scale.right());
+        let left = scale.left;
+        let right = scale.right();
         let every = (12.0 / self.gap()).ceil().max(1.0) as usize;
-        let (mut names, mut chosen, mut turns) = (Vec::new(), Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut chosen = Vec::new();
+        let mut turns = Vec::new();
         let mut lines: [Vec<(Point, Point)>; 5] = Default::default();
         for (lane, of) in self.lanes.iter().enumerate() {
             let at = |x: f32| Point::new(x, self.y(lane));
@@ -293,13 +299,19 @@ impl Diagram {
     }
 
     fn slants(&self, scale: Scale) -> Vec<Layer> {
-        let (mut talk, mut carrying, mut heads) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut open_talk, mut open, mut talk_heads) = (Vec::new(), Vec::new(), Vec::new());
+        let mut control_lines = Vec::new();
+        let mut carrying = Vec::new();
+        let mut heads = Vec::new();
+        let mut open_talk = Vec::new();
+        let mut open = Vec::new();
+        let mut talk_heads = Vec::new();
         let has_heads = self.messages.len() <= HEADS_MAX;
-        let (mut lost, mut lost_ends, mut chosen) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut lost_ends = Vec::new();
+        let mut chosen = Vec::new();
         for message in &self.messages {
-            let Some((from, to, is_there)) = self.way(scale, message) else { continue };
-            if self.looked == Some(message.id) {
+            let Some((from, to, is_there)) = self.message_line(scale, message) else { continue };
+            if self.inspected_message == Some(message.id) {
                 chosen.push((from, to));
             }
             match (message.is_lost, message.is_payload, message.came_us.is_some()) {
@@ -314,7 +326,7 @@ impl Diagram {
                     }
                 }
                 (_, false, true) => {
-                    talk.push((from, to));
+                    control_lines.push((from, to));
                     if is_there && has_heads {
                         talk_heads.extend(head(from, to, 4.0));
                     }
@@ -326,7 +338,7 @@ impl Diagram {
         let [rings, slashes] = super::nodes::lost_messages(3.5, lost_ends);
         vec![
             layer(Color::Focus, 0.35, Ink::Stroke(6.0), Shapes::Lines(chosen)),
-            layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(talk)),
+            layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(control_lines)),
             layer(Color::Talk, 1.0, Ink::Stroke(1.0), Shapes::Lines(talk_heads)),
             layer(Color::Talk, 0.7, Ink::Dashed(1.0), Shapes::Lines(open_talk)),
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(carrying)),
@@ -341,7 +353,8 @@ impl Diagram {
     /// Returns the drawing layers for events on single nodes, for cluster-wide events such as partitions, and
     /// for the state symbol at the right end of each node's timeline.
     fn happened(&self, scale: Scale) -> Vec<Layer> {
-        let (left, right) = (scale.left, scale.right());
+        let left = scale.left;
+        let right = scale.right();
         let is_in = |at_us: u64| (left..=right).contains(&scale.x(at_us));
         let borders = || self.borders.iter().filter(|(at_us, _)| is_in(*at_us));
         let line = |(at_us, _): &(u64, String)| {
@@ -417,37 +430,43 @@ mod tests {
     #[test]
     fn message_slants_only_if_both_times_are_known() {
         let diagram = diagram(Vec::new());
-        let way = |sent_us, came_us| diagram.way(diagram.scale(), &message(1, sent_us, came_us, false));
-        let (from, to, is_there) = way(Some(12 * S), Some(13 * S)).expect("the message is visible");
-        assert!(is_there && (to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
+        let message_line =
+            |sent_us, came_us| diagram.message_line(diagram.scale(), &message(1, sent_us, came_us, false));
+        let (from, to, is_there) = message_line(Some(12 * S), Some(13 * S)).expect("the message is visible");
+        assert!(is_there);
+        assert!((to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
-        let (from, to, _) = way(None, Some(15 * S)).expect("the message is visible");
+        let (from, to, _) = message_line(None, Some(15 * S)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "the send time is unknown");
-        let (from, to, _) = way(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
+        let (from, to, _) = message_line(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "a message cannot arrive before it is sent");
-        assert_eq!(way(Some(2 * S), None), None, "the message is before the window");
+        assert_eq!(message_line(Some(2 * S), None), None, "the message is before the window");
         for (sent_us, came_us) in [(Some(20 * S), None), (None, Some(20 * S))] {
-            let (from, to, _) = way(sent_us, came_us).expect("the message is visible");
+            let (from, to, _) = message_line(sent_us, came_us).expect("the message is visible");
             assert_eq!(
                 (from.y, to.y),
                 (diagram.y(0), diagram.y(2)),
                 "a message at the right edge is drawn in full"
             );
         }
-        let (from, _, _) = way(Some(9 * S), Some(11 * S)).expect("the arrival is visible");
+        let (from, _, _) = message_line(Some(9 * S), Some(11 * S)).expect("the arrival is visible");
         assert!((from.x - diagram.scale().left).abs() < 0.1, "the message is clipped at the left edge");
     }
 
     #[test]
     fn in_flight_and_lost_messages_end_early() {
         let diagram = diagram(Vec::new());
-        let way = |came_us, is_lost| {
-            diagram.way(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
+        let message_line = |came_us, is_lost| {
+            diagram.message_line(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
         };
-        let (_, to, is_there) = way(21 * S, false).expect("the message is visible");
-        assert!(!is_there && (to.x - diagram.scale().x(20 * S)).abs() < 0.1 && to.y < diagram.y(2));
-        let (_, to, is_there) = way(20 * S, true).expect("the message is visible");
-        assert!(!is_there && to.y > diagram.y(0) && to.y < diagram.y(2));
+        let (_, to, is_there) = message_line(21 * S, false).expect("the message is visible");
+        assert!(!is_there);
+        assert!((to.x - diagram.scale().x(20 * S)).abs() < 0.1);
+        assert!(to.y < diagram.y(2));
+        let (_, to, is_there) = message_line(20 * S, true).expect("the message is visible");
+        assert!(!is_there);
+        assert!(to.y > diagram.y(0));
+        assert!(to.y < diagram.y(2));
     }
 
     #[test]
@@ -466,14 +485,15 @@ mod tests {
         let layers = diagram.layers();
         let fresh: Vec<_> = layers.iter().filter(|layer| layer.color == Color::Fresh).collect();
         let Shapes::Lines(lines) = &fresh[0].shapes else { panic!("{fresh:?}") };
-        assert!(lines.len() == 1 && (lines[0].0.x - diagram.scale().x(15 * S)).abs() < 0.1);
+        assert!(lines.len() == 1);
+        assert!((lines[0].0.x - diagram.scale().x(15 * S)).abs() < 0.1);
     }
 
     #[test]
     fn click_hits_message_or_lane() {
         let diagram = diagram(vec![message(7, Some(12 * S), Some(13 * S), false)]);
         let (from, to, _) =
-            diagram.way(diagram.scale(), &diagram.messages[0]).expect("the message is visible");
+            diagram.message_line(diagram.scale(), &diagram.messages[0]).expect("the message is visible");
         assert_eq!(diagram.hit(from.toward(to, 0.3)), Some(Hit::Message(7)));
         assert_eq!(diagram.hit(Point::new(5.0, diagram.y(1))), Some(Hit::Node(1)));
         assert_eq!(diagram.hit(Point::new(5.0, 299.0)), None);

@@ -2,22 +2,17 @@
 //! replays them in a separate worker to compute the event trace and its hash.
 
 use super::component::{Lab, Msg};
-use super::model::action::{Action, ViewKind};
-use super::panel::node_table::NODE_FIELDS;
 use super::share_state::{ShareMsg, Sharing};
-use super::wire::protocol::{self, Command, Report};
-use super::wire::protocol::{Record, Replayed};
 use crate::browser::{Background, Job, files, page};
-use crate::draw::palette::Palette;
 use crate::format::{group, seconds};
+use crate::lab::link::{self, LINK_CHARS_MAX, Shared};
+use crate::lab::scenario_file;
+use crate::protocol::{self, PlaybackCommand, Record, Replayed, Report, ReportOptions, Request, SimCommand};
 use crate::route::{Route, Section};
-use crate::share::scenario_file;
-use crate::share::{
-    csv,
-    dialog::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part},
-    link::{self, LINK_CHARS_MAX, Shared},
-};
+use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use crate::ui::{Dialog, Notice, Tone};
+use crate::viewer::export;
+use crate::viewer::model::action::ViewAction;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -29,14 +24,14 @@ impl Lab {
     pub(super) fn on_share(&mut self, ctx: &Context<Self>, message: ShareMsg) {
         match message {
             ShareMsg::Intent(Intent::Open) => {
-                self.dispatch(Action::Pause);
+                self.dispatch(ViewAction::Pause.into());
                 self.sharing = Some(Sharing::default());
-                self.send(vec![Command::Record]);
+                self.send(vec![PlaybackCommand::Record.into()]);
             }
             ShareMsg::Intent(Intent::Close) => self.sharing = None,
             ShareMsg::Intent(Intent::Copy(field)) => self.copy(ctx, field),
             ShareMsg::Intent(Intent::Save(Export::Trace)) => self.rerun(ctx, true),
-            ShareMsg::Intent(Intent::Save(export)) => self.save(ctx, export),
+            ShareMsg::Intent(Intent::Save(export)) => self.save(export),
             ShareMsg::Replayed(bytes) => self.on_replayed(&bytes),
             ShareMsg::Failed(why) => {
                 if let Some(sharing) = &mut self.sharing {
@@ -57,23 +52,14 @@ impl Lab {
     /// Builds the shareable URL from the exported simulation in `record`, and starts computing the hash of
     /// its event trace.
     pub(super) fn on_record(&mut self, ctx: &Context<Self>, record: Record) {
-        let view = self.view.borrow();
-        if view.replay.is_some() {
-            drop(view);
-            if let Some(sharing) = &mut self.sharing {
-                sharing.record = Some(Rc::new(record));
-            }
-            return;
-        }
-        let shared = Shared { recipe: view.recipe(), acts: record.log.clone(), at_us: record.now_us };
-        let query = link::write(&shared).map(|query| view.view_query().write(&query));
-        drop(view);
+        let shared = Shared { recipe: self.sim.recipe(), acts: record.log.clone(), at_us: record.now_us };
+        let query = link::write(&shared).map(|query| self.sim.viewer.view_query().write(&query));
         let Some(sharing) = &mut self.sharing else { return };
         match query {
             Ok(query) => {
                 sharing.link = page::address_with(&Route::to(Section::Lab, &query).to_string()).into();
             }
-            Err(why) => sharing.linkless = Some(why.into()),
+            Err(why) => sharing.link_error = Some(why.into()),
         }
         sharing.record = Some(Rc::new(record));
         self.rerun(ctx, false);
@@ -90,7 +76,7 @@ impl Lab {
 
     /// Replays the simulation in a separate background worker to compute its event trace and hash.
     fn rerun(&mut self, ctx: &Context<Self>, with_lines: bool) {
-        let scenario = self.view.borrow().recipe().setup.scenario();
+        let scenario = self.sim.recipe().setup.scenario();
         let Some(sharing) = &mut self.sharing else { return };
         let (Some(record), Ok(scenario)) = (&sharing.record, scenario) else { return };
         let on_bytes = ctx.link().callback(|bytes| Msg::Share(ShareMsg::Replayed(bytes)));
@@ -102,10 +88,12 @@ impl Lab {
         );
         match spawned {
             Ok(background) => {
-                let (script, to_us) = (record.log.clone(), record.now_us);
-                let command = Command::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
-                background.send(&protocol::encode(&command));
-                (sharing.background, sharing.tracing) = (Some(background), with_lines);
+                let script = record.log.clone();
+                let to_us = record.now_us;
+                let command = SimCommand::Rerun { scenario: Box::new(scenario), script, to_us, with_lines };
+                background.send(&protocol::encode(&Request::new(command, ReportOptions::default())));
+                sharing.background = Some(background);
+                sharing.tracing = with_lines;
             }
             Err(error) => {
                 sharing.tracing = with_lines;
@@ -123,7 +111,8 @@ impl Lab {
         };
         match replayed {
             Ok(Replayed { hash, lines }) => {
-                (sharing.background, sharing.tracing) = (None, false);
+                sharing.background = None;
+                sharing.tracing = false;
                 sharing.hash = Some(Ok(hash));
                 if !lines.is_empty() {
                     let saved = files::save(&self.file("recording.jsonl"), "application/x-ndjson", &lines);
@@ -136,24 +125,16 @@ impl Lab {
 
     fn note_saved(&mut self, saved: bool) {
         if let Some(sharing) = &mut self.sharing {
-            sharing.unsaved = (!saved).then_some(REFUSED.into());
+            sharing.download_error = (!saved).then_some(REFUSED.into());
         }
     }
 
-    fn save(&mut self, ctx: &Context<Self>, export: Export) {
+    fn save(&mut self, export: Export) {
         let Some(sharing) = &self.sharing else { return };
         let Some(record) = &sharing.record else { return };
         let saved = match export {
-            Export::Picture => {
-                let ground = Palette::of(ctx.props().is_dark).ground;
-                files::save_picture(&self.file("png"), &self.canvas_set.canvases.each_ref(), ground)
-            }
-            Export::Curve => {
-                let text = csv::curve(self.view.borrow().series.samples());
-                files::save(&self.file("curve.csv"), "text/csv", &text)
-            }
-            Export::Nodes => {
-                files::save(&self.file("nodes.csv"), "text/csv", &csv::table(NODE_FIELDS, &record.rows))
+            Export::Picture | Export::Curve | Export::Nodes => {
+                export::save(export, &self.file_stem(), record, &self.sim.viewer, &self.driver)
             }
             Export::Scenario => {
                 let hash = match &sharing.hash {
@@ -183,12 +164,12 @@ impl Lab {
 
     /// Returns the name for a file exported from the current simulation, with the extension `ending`.
     fn file(&self, ending: &str) -> String {
-        let view = self.view.borrow();
-        if view.replay.is_some() {
-            return format!("rumormill-replay.{ending}");
-        }
-        let seed = view.scenario.as_ref().map_or(0, |scenario| scenario.seed);
-        format!("rumormill-lab-{seed}.{ending}")
+        format!("{}.{ending}", self.file_stem())
+    }
+
+    fn file_stem(&self) -> String {
+        let seed = self.sim.viewer.scenario().map_or(0, |scenario| scenario.seed);
+        format!("rumormill-lab-{seed}")
     }
 
     fn command(&self) -> String {
@@ -197,42 +178,30 @@ impl Lab {
 
     pub(super) fn share_dialog(&self, ctx: &Context<Self>) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let view = self.view.borrow();
         let on = ctx.link().callback(|intent| Msg::Share(ShareMsg::Intent(intent)));
-        let (is_run, unready) = (view.replay.is_none(), sharing.unready());
-        let no_picture = (view.view_kind == ViewKind::Table).then_some("Use “Nodes” to export the table");
-        let mut hint = "Image: the current view as PNG. Chart and nodes: CSV.".to_owned();
-        let mut files = vec![
-            (Export::Picture, "Image", "save-picture", no_picture.or(unready)),
-            (Export::Curve, "Chart", "save-curve", unready),
-            (Export::Nodes, "Nodes", "save-nodes", unready),
-        ];
-        if is_run {
-            hint += " Recording: all events as JSON Lines, for Replay.";
-            files.push(match sharing.tracing {
-                true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
-                false => (Export::Trace, "Recording", "save-trace", unready),
-            });
-        }
+        let hint = format!("{} Recording: all events as JSON Lines, for Replay.", export::HINT);
+        let mut files = export::offers(&self.sim.viewer, sharing.record.as_deref());
+        files.push(match sharing.tracing {
+            true => (Export::Trace, "Exporting…", "save-trace", Some("Replaying the run")),
+            false => (Export::Trace, "Recording", "save-trace", sharing.unavailable_reason()),
+        });
         html! {
-            <Dialog title={if is_run { "Share and export" } else { "Export" }} testid="share" onclose={on.reform(|()| Intent::Close)}>
-                if is_run {
-                    { link_part(sharing, view.now_us, &on) }
-                    { command_part(sharing, self.command(), &on) }
-                }
-                { part("Files", &hint, offers(&files, sharing.unsaved.as_ref(), &on)) }
+            <Dialog title="Share and export" testid="share" onclose={on.reform(|()| Intent::Close)}>
+                { link_part(sharing, self.sim.viewer.latest.now_us, &on) }
+                { command_part(sharing, self.command(), &on) }
+                { part("Files", &hint, offers(&files, sharing.download_error.as_ref(), &on)) }
             </Dialog>
         }
     }
 }
 
 fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
-    if let Some(why) = &sharing.linkless {
+    if let Some(why) = &sharing.link_error {
         return html! { <Notice tone={Tone::Warn} title="Cannot create a link" testid="linkless">{ format!("{why} {SEND_A_FILE}") }</Notice> };
     }
     let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
     let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
-    part("Link to this run", &what(acts, now_us), Html::from_iter([link, length(sharing)]))
+    part("Link to this run", &link_description(acts, now_us), Html::from_iter([link, length(sharing)]))
 }
 
 fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
@@ -240,12 +209,16 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
         properties, and prints the same trace hash as shown here. You can also drop the file on the \
         dashboard to open it.";
     let command = field(COMMAND_ID, "Command", &command.into(), "copy-command", sharing.copied, on);
-    let file = offers(&[(Export::Scenario, "Scenario file", "save-scenario", sharing.unready())], None, on);
+    let file = offers(
+        &[(Export::Scenario, "Scenario file", "save-scenario", sharing.unavailable_reason())],
+        None,
+        on,
+    );
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
     part("Reproduce on the command line", hint, Html::from_iter([command, file]))
 }
 
-fn what(acts: usize, now_us: u64) -> String {
+fn link_description(acts: usize, now_us: u64) -> String {
     let acts = match acts {
         0 => "no actions".to_owned(),
         1 => "1 action".to_owned(),
@@ -288,9 +261,9 @@ mod tests {
         let mut sharing = Sharing { hash: Some(Ok(7)), tracing: true, ..Sharing::default() };
         sharing.replay_failed("out of memory");
         assert_eq!((&sharing.hash, sharing.tracing), (&Some(Ok(7)), false));
-        assert!(sharing.unsaved.is_some_and(|why| why.contains("out of memory")));
+        assert!(sharing.download_error.is_some_and(|why| why.contains("out of memory")));
         let mut sharing = Sharing::default();
         sharing.replay_failed("out of memory");
-        assert_eq!((sharing.hash, sharing.unsaved), (Some(Err("out of memory".into())), None));
+        assert_eq!((sharing.hash, sharing.download_error), (Some(Err("out of memory".into())), None));
     }
 }

@@ -1,26 +1,24 @@
 //! The root component of Live. It owns the session and the UI state, and limits how often incoming data is
 //! rendered. `actions` implements the user's actions, and `layout` renders the page.
 
-use super::actions::{RECENTS_KEY, listen_to_keys};
-use super::dial::address::NodeAddress;
 use super::dial::connection::Input;
 use super::dial::failover::Failover;
 use super::dial::{credentials, parse_address, recents};
-use super::layout::CONTENT_ID;
 use super::member::BrowserNode;
 use super::model::lab_copy;
 use super::model::link::{Link, Tab};
 use super::model::members;
 use super::model::queries::Demand;
+use super::model::shortcuts;
 use super::model::summary::partition_warning;
 use super::msg::{Dismissal, Modal, Msg};
-use super::panel::connect::ADDRESS_ID;
 use super::session::{Session, clock_ms};
-use super::sharing::Sharing;
+use crate::address::NodeAddress;
 use crate::browser::page::{self, Tabs};
 use crate::browser::{Listener, time::Interval};
 use crate::draw::views::ViewKind;
-use crate::lab::model::handoff::Handoff;
+use crate::handoff::Handoff;
+use crate::ui::share::Copied;
 use rumormill_core::{NodeId, ordered};
 use std::{collections::VecDeque, rc::Rc};
 use web_sys::File;
@@ -40,6 +38,22 @@ const HISTORY_MIN_MS: u64 = 1_000;
 
 /// Storage key of the preference for showing times in UTC.
 const UTC_KEY: &str = "rumormill.utc";
+
+pub(super) const RECENTS_KEY: &str = "rumormill.live.recent";
+
+/// The HTML `id` of the element that contains the current tab.
+pub(super) const CONTENT_ID: &str = "live-content-area";
+
+/// The HTML `id` of the address field.
+pub(super) const ADDRESS_ID: &str = "live-address";
+
+/// The state of the open share dialog.
+#[derive(Debug, Default)]
+pub(super) struct Sharing {
+    /// The error of the latest export, if it failed.
+    pub error: Option<AttrValue>,
+    pub copied: Option<Copied>,
+}
 
 #[derive(Clone, Debug, PartialEq, Properties)]
 pub struct LiveProps {
@@ -88,6 +102,8 @@ pub struct Live {
     /// microseconds on the new node's clock.
     pub(super) failed_over: Option<(NodeId, u64)>,
     pub(super) is_partition_dismissed: bool,
+    /// The members from which the dashboard has failed over.
+    pub(super) abandoned: ordered::Set<NodeId>,
     /// The address that was connected before the user chose another member. Live returns to it if the new
     /// connection fails.
     pub(super) previous_address: Option<String>,
@@ -115,8 +131,8 @@ impl Component for Live {
     type Properties = LiveProps;
 
     fn create(ctx: &Context<Self>) -> Self {
-        let (tick, on_credentials) =
-            (ctx.link().callback(|()| Msg::Tick), ctx.link().callback(|()| Msg::CredentialsChanged));
+        let tick = ctx.link().callback(|()| Msg::Tick);
+        let on_credentials = ctx.link().callback(|()| Msg::CredentialsChanged);
         let mut live = Self {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
@@ -135,6 +151,7 @@ impl Component for Live {
             failover: Failover::default(),
             failed_over: None,
             is_partition_dismissed: false,
+            abandoned: ordered::Set::new(),
             previous_address: None,
             reached: ordered::Map::new(),
             focus: None,
@@ -173,7 +190,8 @@ impl Component for Live {
     fn update(&mut self, ctx: &Context<Self>, message: Msg) -> bool {
         match message {
             Msg::Session(attempt, event) => {
-                let (was_live, was_pending) = (self.session.connection().is_live(), self.has_pending_write());
+                let was_live = self.session.connection().is_live();
+                let was_pending = self.has_pending_write();
                 self.session.on_event(attempt, event);
                 if !was_live && self.session.connection().is_live() {
                     self.remember_address();
@@ -193,6 +211,10 @@ impl Component for Live {
             }
             Msg::Tick => return self.on_tick(ctx),
             Msg::Open(link) => self.open(link, ctx),
+            Msg::Filter(field, text) => {
+                *field(&mut self.link) = text;
+                self.update_url(ctx, false);
+            }
             Msg::Typed(text) => self.typed = (text, None),
             Msg::Connect => self.connect_to_typed(ctx),
             Msg::ConnectTo(address) => self.switch_to(&address, ctx),
@@ -213,6 +235,7 @@ impl Component for Live {
             Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
             Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
             Msg::Dismiss(Dismissal::Failover) => self.failed_over = None,
+            Msg::Dismiss(Dismissal::Unrecorded) => self.session.model.borrow_mut().queries.unrecorded.clear(),
             Msg::Dismiss(Dismissal::Error) => self.error = None,
             Msg::Dismiss(Dismissal::LostWrites(writer)) => {
                 self.session.model.borrow_mut().queries.lost_writes.dismiss(&writer)
@@ -228,12 +251,13 @@ impl Component for Live {
                 copy.into_iter().for_each(|copy| ctx.props().on_lab_copy.emit(Rc::new(copy)));
             }
             Msg::Replay => self.collect_recording(false),
+            Msg::RetryRecording => self.collect_recording(self.exports_recording),
             Msg::Shortcut(shortcut) => self.on_shortcut(shortcut, ctx),
             Msg::Share(intent) => self.on_share(intent, ctx),
             Msg::Copied(copied) => self.on_copied(copied),
             Msg::Modal(modal) => {
                 self.modal = modal;
-                if modal == Some(Modal::Configure) {
+                if self.modal == Some(Modal::Configure) {
                     self.session.request_config();
                 }
             }
@@ -252,7 +276,8 @@ impl Component for Live {
     }
 
     fn rendered(&mut self, ctx: &Context<Self>, _first: bool) {
-        (self.rendered_ms, self.is_dirty) = (clock_ms(), false);
+        self.rendered_ms = clock_ms();
+        self.is_dirty = false;
         if let Some(id) = self.focus.take_if(|id| page::has_element(id)) {
             page::focus(id);
             // On a phone, the focus would scroll the status line and the tabs out of view.
@@ -265,7 +290,9 @@ impl Component for Live {
             page::focus(CONTENT_ID);
             page::to_top();
         }
-        if let Some(status) = self.session.model.borrow().status.as_ref().filter(|_| ctx.props().active) {
+        if let Some(status) = self.session.model.borrow().status.as_ref()
+            && ctx.props().active
+        {
             page::set_title(&format!("{} · {} · Rumormill", self.link.tab.title(), status.cluster));
         }
     }
@@ -273,7 +300,8 @@ impl Component for Live {
 
 impl Live {
     fn on_tick(&mut self, ctx: &Context<Self>) -> bool {
-        let (phase, now_ms) = (std::mem::discriminant(self.session.connection().phase()), clock_ms());
+        let phase = std::mem::discriminant(self.session.connection().phase());
+        let now_ms = clock_ms();
         let suspended_ms = self.session.tick();
         self.failover.on_suspended(suspended_ms);
         if let Some(recording) = self.session.take_recording() {
@@ -311,11 +339,12 @@ impl Live {
             .clone()
             .filter(|node| self.session.connection().address().is_none() || !is_current(node));
         // After a failover, older entries of the browser's history name the failed node.
-        let node = node.filter(|node| !self.is_inactive(node));
+        let node = node.filter(|node| !self.is_abandoned(node));
         if link.tab != self.link.tab {
             page::to_top();
         }
-        (self.link, self.has_navigated) = (link, true);
+        self.link = link;
+        self.has_navigated = true;
         match node {
             Some(node) => self.connect_to(&node, false, ctx),
             None => self.update_url(ctx, false),
@@ -324,7 +353,8 @@ impl Live {
 
     /// Navigates to a tab or a selection, and adds a browser history entry.
     pub(super) fn open(&mut self, link: Link, ctx: &Context<Self>) {
-        (self.link, self.has_navigated) = (link, true);
+        self.link = link;
+        self.has_navigated = true;
         self.update_url(ctx, true);
     }
 
@@ -359,4 +389,14 @@ fn demand(link: &Link) -> Demand<'_> {
         Tab::Keys => Demand { reports: false, propagation: key.is_some(), key },
         Tab::Services | Tab::Events => Demand::default(),
     }
+}
+
+/// Installs the listener for keyboard shortcuts, which apply only while Live is visible.
+fn listen_to_keys(ctx: &Context<Live>) -> Listener {
+    let link = ctx.link().clone();
+    page::on_key(move |key| {
+        let is_active = link.get_component().is_some_and(|live| live.is_active);
+        let shortcut = if is_active { shortcuts::shortcut(&key, page::single_keys()) } else { None };
+        shortcut.inspect(|shortcut| link.send_message(Msg::Shortcut(*shortcut))).is_some()
+    })
 }

@@ -2,11 +2,11 @@
 //! one, and fails over if the connected node is unresponsive. [`super::dial::failover`] decides when.
 
 use super::component::Live;
-use super::dial::address::NodeAddress;
 use super::dial::connection::Phase;
 use super::dial::{credentials, parse_address};
 use super::model::state::View;
 use super::session::clock_ms;
+use crate::address::NodeAddress;
 use crate::browser::page;
 use rumormill_api::Protection;
 use rumormill_core::{NodeId, Status};
@@ -17,19 +17,21 @@ const NOTICE_US: u64 = 15_000_000;
 
 impl Live {
     /// Returns the members that the dashboard can connect to, each with the address that worked before, or
-    /// else its advertised address. While disconnected, members marked as down are appended, because the
-    /// connected node may have been the partitioned one.
+    /// else its advertised address. Members that are marked as down come last. They may be running on the other side
+    /// of a partition.
     pub(super) fn candidates(&self, view: &View) -> Vec<(NodeId, String)> {
-        let down = view.members().filter(|member| member.status == Status::Down && !view.is_current());
+        let down = view.members().filter(|member| member.status == Status::Down);
         let members = view.members().filter(|member| member.status.is_active()).chain(down);
         let address = |advertised: &String| self.reached.get(advertised).unwrap_or(advertised).clone();
         members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
     }
 
-    /// Returns `true` if the connected node reports that the member at `address` is down or has left.
-    pub(super) fn is_inactive(&self, address: &str) -> bool {
-        let (view, address) = (self.session.model.borrow(), parse_address(address).ok());
-        let inactive = view.members().filter(|member| !member.status.is_active());
+    /// Returns `true` if the dashboard has failed over from the member at `address`, and it is still inactive.
+    pub(super) fn is_abandoned(&self, address: &str) -> bool {
+        let view = self.session.model.borrow();
+        let address = parse_address(address).ok();
+        let inactive =
+            view.members().filter(|member| !member.status.is_active() && self.abandoned.contains(&member.id));
         let mut addresses = inactive.filter_map(|member| member.address.as_ref());
         view.is_current()
             && addresses.any(|advertised| {
@@ -54,8 +56,10 @@ impl Live {
 
     /// Fails over to another member if the connected node is unresponsive.
     pub(super) fn fail_over(&mut self, ctx: &Context<Self>) {
-        let (connection, now_ms) = (self.session.connection(), clock_ms());
-        let (view, late_ms) = (self.session.model.borrow(), connection.late_ms(now_ms));
+        let connection = self.session.connection();
+        let now_ms = clock_ms();
+        let view = self.session.model.borrow();
+        let late_ms = connection.late_ms(now_ms);
         let Some(status) = view.status.as_ref().filter(|_| *connection.phase() != Phase::Idle) else {
             return;
         };
@@ -67,7 +71,9 @@ impl Live {
                 self.reached.insert(advertised, address);
             }
             if let Some(lost) = self.failover.on_message(&status.node) {
-                (self.failed_over, self.is_dirty) = (Some((lost, view.updated_us())), true);
+                self.abandoned.insert(lost.clone());
+                self.failed_over = Some((lost, view.updated_us()));
+                self.is_dirty = true;
             }
             // Hide the notice once the lost node has reported to the new node, or when the notice expires.
             let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
@@ -77,6 +83,10 @@ impl Live {
             return;
         }
         let mut candidates = self.candidates(&view);
+        if view.is_current() {
+            candidates
+                .retain(|(id, _)| view.members.get(id).is_some_and(|member| member.view.status.is_active()));
+        }
         let has_credential = |address: NodeAddress| credentials::get(&address.observe_url()).is_some();
         candidates.retain(|(_, address)| {
             parse_address(address)
@@ -87,7 +97,9 @@ impl Live {
         let address = candidates.iter().find(|(id, _)| Some(id) == next).map(|(_, address)| address.clone());
         drop(view);
         // Do not replace an address that the user is typing.
-        if let Some(address) = address.filter(|_| !page::has_focus(super::panel::connect::ADDRESS_ID)) {
+        if let Some(address) = address
+            && !page::has_focus(super::component::ADDRESS_ID)
+        {
             self.connect_to(&address, false, ctx);
         }
     }

@@ -1,7 +1,8 @@
 //! Live's share dialog. It creates a link to the current tab, exports files, and collects the members' traces
 //! for a recording.
 
-use super::component::Live;
+use super::component::{Live, Sharing};
+use super::csv::traffic;
 use super::model::link::Tab;
 use super::model::members;
 use super::msg::Msg;
@@ -10,9 +11,9 @@ use super::session::clock_ms;
 use super::tabs::nodes::MEMBER_FIELDS;
 use crate::browser::{files, page};
 use crate::draw::palette::Palette;
-use crate::share::csv;
-use crate::share::dialog::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use crate::ui::Dialog;
+use crate::ui::csv;
+use crate::ui::share::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
 use yew::prelude::*;
 
 /// File name of the recording that is built from the members' traces.
@@ -20,14 +21,6 @@ const RECORDING: &str = "rumormill-live.jsonl";
 
 /// Maximum number of members whose traces are collected. The node runs at most 64 queries for one dashboard.
 const RECORDED_MAX: usize = 24;
-
-/// The state of the open share dialog.
-#[derive(Debug, Default)]
-pub(super) struct Sharing {
-    /// The error of the latest export, if it failed.
-    error: Option<AttrValue>,
-    copied: Option<Copied>,
-}
 
 impl Live {
     pub(super) fn on_share(&mut self, intent: Intent, ctx: &Context<Self>) {
@@ -56,12 +49,14 @@ impl Live {
     pub(super) fn collect_recording(&mut self, is_export: bool) {
         let mut members = self.queryable();
         let view = self.session.model.borrow();
-        let rank =
-            |id| (Some(&id) != view.node(), view.queries.incidents.all.iter().all(|it| it.view.node != id));
+        let rank = |id| {
+            (Some(&id) != view.node(), view.queries.incidents.all.iter().all(|record| record.view.node != id))
+        };
         rumormill_core::sort::sort_by(&mut members, |a, b| rank(a.clone()).cmp(&rank(b.clone())));
         members.truncate(RECORDED_MAX);
         drop(view);
-        (self.error, self.exports_recording) = (None, is_export);
+        self.error = None;
+        self.exports_recording = is_export;
         self.session.request_traces(&members);
     }
 
@@ -101,7 +96,7 @@ impl Live {
                 files::save(
                     "rumormill-live.traffic.csv",
                     "text/csv",
-                    &csv::traffic(rates.seconds(), rates.newest()),
+                    &traffic(rates.seconds(), rates.newest()),
                 )
             }
             Export::Trace => return self.collect_recording(true),
@@ -120,7 +115,8 @@ impl Live {
 
     pub(super) fn share_dialog(&self, screen: &Screen) -> Html {
         let Some(sharing) = &self.sharing else { return Html::default() };
-        let (on, view) = (screen.on.reform(Msg::Share), screen.view());
+        let on = screen.on.reform(Msg::Share);
+        let view = screen.view();
         let no_data = view.status.is_none().then_some("Connect to a node first");
         let has_graph = self.link.tab == Tab::Overview
             || (self.link.tab == Tab::Topology && self.link.view.has_positions());
@@ -136,6 +132,16 @@ impl Live {
             (Export::Curve, "Traffic", "save-traffic", no_data),
             (Export::Trace, recording, "save-recording", no_recording),
         ];
+        let mut error = sharing.error.clone();
+        if error.is_none() && !view.queries.unrecorded.is_empty() {
+            error = Some(
+                format!(
+                    "The recording has no trace from {}. Export it again to retry.",
+                    view.queries.unrecorded
+                )
+                .into(),
+            );
+        }
         let link = field(
             LINK_ID,
             "Link",
@@ -148,7 +154,7 @@ impl Live {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
                 { part("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
                 { part("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
-                    the nodes’ recent events as a recording for Replay.", offers(&files, sharing.error.as_ref(), &on)) }
+                    the nodes’ recent events as a recording for Replay.", offers(&files, error.as_ref(), &on)) }
             </Dialog>
         }
     }

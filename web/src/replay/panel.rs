@@ -1,14 +1,19 @@
 //! The panel that summarises a recording, and the placeholder shown while no recording is open.
 
-use super::file::BYTES_MAX;
 use crate::browser::files::{self, Given};
-use crate::format::{group, nodes, seconds, zone};
-use crate::lab::wire::recording_summary::{Incident, RecordingSummary as Recorded};
-use crate::ui::{Button, ButtonKind, Fact, IconName, Panel, fact_list};
+use crate::format::{counted, group, listed, nodes, seconds, zone};
+use crate::protocol::recording_summary::{Incident, RecordingSummary as Recorded};
+use crate::route::{Route, Section};
+use crate::ui::{Button, ButtonKind, Fact, IconName, Notice, Panel, Tone, fact_list};
+use crate::worker::recording::file::BYTES_MAX;
+use rumormill_core::NodeId;
 use yew::prelude::*;
 
 /// The `id` of the file input.
 const FILE_ID: &str = "trace-file";
+
+/// Maximum number of missing members that are named.
+const MISSING_NAMES_MAX: usize = 24;
 
 /// Renders the button that opens a trace file. It is styled as the primary action if `is_first` is set.
 fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
@@ -32,7 +37,7 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
 }
 
 /// Renders the placeholder that is shown until a recording is opened.
-pub fn no_recording(on_file: &Callback<Given>) -> Html {
+pub(super) fn no_recording(on_file: &Callback<Given>) -> Html {
     html! {
         <section class="panel replay-empty" aria-label="No recording" data-testid="replay-empty">
             <h2>{ "Replay a recording" }</h2>
@@ -55,12 +60,12 @@ pub fn no_recording(on_file: &Callback<Given>) -> Html {
 }
 
 /// Renders the panel that summarises a recording and lists its incidents. `now_us` is the playback position.
-pub fn recording(
+pub(super) fn recording(
     recorded: &Recorded,
     now_us: u64,
     on_file: &Callback<Given>,
     on_seek: Callback<u64>,
-    ways: Html,
+    panel_links: Html,
 ) -> Html {
     let incidents = recorded.incidents.iter().rev().map(|&Incident { at_us, is_critical, ref text }| {
         html! {
@@ -76,6 +81,7 @@ pub fn recording(
     html! {
         <Panel key="recording" title="Recording" testid="recording" scrolls=true class="lab-setup">
             <div class="stack">
+                { missing_members(&recorded.missing) }
                 <section aria-label="Incidents" data-testid="recording-incidents">
                     <h3>{ "Incidents" }</h3>
                     if recorded.incidents.is_empty() {
@@ -84,7 +90,7 @@ pub fn recording(
                         <ol class="recorded-incidents">{ for incidents }</ol>
                     }
                 </section>
-                <nav class="ways" aria-label="More">{ ways }</nav>
+                <nav class="ways" aria-label="More">{ panel_links }</nav>
                 { fact_list("recording-facts", facts(recorded)) }
                 <div class="buttons">{ open_trace(false, on_file) }</div>
                 <div class="caveats">
@@ -112,6 +118,26 @@ pub fn recording(
     }
 }
 
+/// Renders a warning that names the members whose traces could not be collected, if there are any.
+fn missing_members(missing: &[NodeId]) -> Html {
+    if missing.is_empty() {
+        return Html::default();
+    }
+    let mut names: Vec<&str> = missing.iter().take(MISSING_NAMES_MAX).map(NodeId::as_str).collect();
+    let others = counted(missing.len() - names.len(), "other member", "other members");
+    if missing.len() > names.len() {
+        names.push(&others);
+    }
+    html! {
+        <Notice tone={Tone::Warn} title="Incomplete recording" testid="recording-missing">
+            <p>
+                { format!("The events of {} were not collected. To retry, press Replay in ", listed(&names)) }
+                <a href={Route::to(Section::Live, "").to_string()}>{ "Live" }</a>{ "." }
+            </p>
+        </Notice>
+    }
+}
+
 fn facts(recorded: &Recorded) -> Vec<Fact> {
     let mut facts: Vec<Fact> = vec![("File", recorded.name.clone())];
     if !recorded.of.is_empty() {
@@ -127,7 +153,7 @@ fn facts(recorded: &Recorded) -> Vec<Fact> {
 }
 
 /// Returns a one-line summary of the recording.
-pub fn in_words(recorded: &Recorded) -> String {
+pub(super) fn summary_line(recorded: &Recorded) -> String {
     let nodes = nodes(recorded.names.len() as u32);
     format!(
         "{} · {nodes} · {} events · {}",

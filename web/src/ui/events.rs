@@ -1,8 +1,8 @@
 //! The event list, newest first, with search and filters. The caller stores the events.
 
-use super::event_text::{Filter, FilterEdit, Topic};
-use super::{Empty, Panel, in_parts};
+use super::{Empty, Panel, isolate_bidi};
 use crate::browser::element;
+use crate::protocol::event_text::{Filter, FilterEdit, Topic};
 use yew::prelude::*;
 
 /// Maximum number of events in the list. This is few enough to render ten times per second.
@@ -34,7 +34,8 @@ impl EventList<'_> {
         let id = |name: &str| [self.prefix, name].concat();
         let oninput = self.on_filter.reform(|event: InputEvent| FilterEdit::Words(element::value(&event)));
         let switches = self.topics.iter().map(|&topic| {
-            let (word, onclick) = (topic.as_str(), self.on_filter.reform(move |_| FilterEdit::Toggle(topic)));
+            let word = topic.as_str();
+            let onclick = self.on_filter.reform(move |_| FilterEdit::Toggle(topic));
             switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
         });
         let (title, hint) =
@@ -81,9 +82,9 @@ pub fn row(
         <li {key} class="event" data-kind={kind}>
             <time class="num mono">{ time }</time>
             if inspect.is_some() {
-                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ in_parts(&text) }</button>
+                <button type="button" class="text-button event-message" title="Inspect the message" onclick={inspect}>{ isolate_bidi(&text) }</button>
             } else {
-                <span>{ in_parts(&text) }</span>
+                <span>{ isolate_bidi(&text) }</span>
             }
         </li>
     }

@@ -15,9 +15,11 @@ mod keys;
 mod name;
 mod message;
 mod icon;
+mod view_select;
 
 pub mod settings;
-pub mod event_text;
+pub mod csv;
+pub mod share;
 pub mod events;
 pub mod time_bar;
 
@@ -30,8 +32,9 @@ pub use keys::key_list;
 pub use latest::{Latest, use_latest};
 pub use menu::Menu;
 pub use message::message_ends;
-pub use name::{in_parts, one_line};
+pub use name::{isolate_bidi, one_line};
 pub use notice::{Announcer, Empty, Notice};
-pub use panel::{Panel, back, close, way};
+pub use panel::{Panel, back, close, nav_row};
 pub use segmented::{Choice, Segmented};
 pub use table::{Column, Fact, RowField, Table, fact_list};
+pub use view_select::view_select;

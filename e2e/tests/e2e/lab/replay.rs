@@ -4,7 +4,7 @@ use super::page::{
     LIMIT, RIGHT, STATUS, by_testid, click, drag, focus, lab, moment, number, press, ring, set, step, text,
     until_clock, view,
 };
-use crate::page_checks::{check, check_wording, with_axe};
+use crate::page_checks::{check, check_layout, check_wording, with_axe};
 use fantoccini::Locator;
 use reqwest::Method;
 use rumormill_e2e::{Browser, Cluster, FileServer, settings, until};
@@ -115,7 +115,11 @@ async fn simulator_trace_plays_in_every_view() {
     click(&browser, "refused-close").await;
     for name in ["ring", "way", "grid", "matrix", "space-time", "table"] {
         view(&browser, name).await;
-        check(&browser, &format!("replay-{name}")).await;
+        match name {
+            "ring" | "table" => check(&browser, &format!("replay-{name}")).await,
+            // The other views add only elements that the Lab's test covers.
+            _ => check_layout(&browser, &format!("replay-{name}")).await,
+        }
         check_wording(&browser).await;
     }
     browser.text(&by_testid("row-7"), |text| text.contains("down")).await;
@@ -304,5 +308,18 @@ async fn released_recording_opens_without_gaps() {
     open(&browser, &trace).await;
     browser.text(&by_testid("recording-facts"), |text| text.contains("6 nodes")).await;
     assert_eq!(text(&browser, "recording-gaps").await, "");
+    browser.assert_quiet_console().await;
+}
+
+#[tokio::test]
+async fn incomplete_recording_names_its_missing_members() {
+    let (browser, _server) = replay().await;
+    let header = json!({ "rumormill_trace": 1, "of": "shop", "known": false, "live": true, "missing": ["db-1", "web-2"] });
+    let record = json!({ "at": 1_000_000, "node": "web-1", "event": "paused" });
+    let trace = Trace::new("missing.jsonl", format!("{header}\n{record}\n").as_bytes());
+    open(&browser, &trace).await;
+    browser.text(&by_testid("recording-missing"), |text| text.contains("db-1 and web-2")).await;
+    with_axe(&browser).await;
+    check(&browser, "replay-missing").await;
     browser.assert_quiet_console().await;
 }

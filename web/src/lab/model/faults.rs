@@ -1,6 +1,6 @@
 //! The table of node faults, from which their buttons, shortcuts and help entries are generated.
 
-use crate::lab::wire::protocol::{NodeState, Operation};
+use crate::protocol::{NodeState, Operation};
 use crate::ui::IconName;
 
 /// A fault or recovery action for a node.
@@ -200,6 +200,6 @@ fn put(node: u32, value: &str) -> Operation {
 }
 
 #[cfg(test)]
-pub(in crate::lab) fn named(name: &str) -> &'static Fault {
+pub(crate) fn named(name: &str) -> &'static Fault {
     FAULTS.iter().find(|fault| fault.name == name).expect("unknown fault")
 }

@@ -2,10 +2,10 @@
 //! timed operations and a description.
 
 use crate::draw::views::ViewKind;
-use crate::lab::model::pace::SPEED_DEFAULT;
-use crate::lab::wire::operation::even_zones;
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, LimiterKind, Setup, Variation};
+use crate::protocol::Operation;
+use crate::protocol::operation::even_zones;
+use crate::setup::{Field, LimiterKind, Setup, Variation};
+use crate::viewer::model::pace::{REAL_TIME, SLOW, SPEED_DEFAULT};
 use rumormill_core::{Mode, Strategy};
 use std::sync::LazyLock;
 
@@ -27,11 +27,11 @@ pub struct Preset {
 
 /// Returns all presets. The first is the default.
 pub fn all() -> &'static [Preset] {
-    static ALL: LazyLock<Vec<Preset>> = LazyLock::new(made);
+    static ALL: LazyLock<Vec<Preset>> = LazyLock::new(build_presets);
     &ALL
 }
 
-fn made() -> Vec<Preset> {
+fn build_presets() -> Vec<Preset> {
     vec![
         first_rumor(),
         tree_against_random(),
@@ -107,15 +107,10 @@ fn node_of(operation: &Operation) -> Option<u32> {
 
 /// Creates a preset with the default view and speed.
 fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset {
-    let (setup, script) = (Setup::default(), Vec::new());
+    let setup = Setup::default();
+    let script = Vec::new();
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
-
-/// A playback speed at which individual hops are visible, as a base-10 exponent.
-pub(in crate::lab) const SLOW: f64 = -0.9;
-
-/// The playback speed exponent for real time. It suits processes that take seconds.
-pub(in crate::lab) const REAL_TIME: f64 = 0.0;
 
 fn write(at_ms: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
     (at_ms * 1_000, Operation::Write { node, key: key.into(), value: value.into() })
@@ -339,26 +334,24 @@ fn thousand() -> Preset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::simulation::worker::SimWorker;
-    use crate::lab::wire::protocol::{
-        Command, Frame, MatrixCell, Report, ReportOptions, Text, ViewData, ViewRequest,
+    use crate::protocol::{
+        Arrival, Frame, MatrixCell, PlaybackCommand, Report, ReportOptions, Request, SimCommand, Text,
+        ViewData, ViewRequest,
     };
+    use crate::worker::simulation::worker::SimWorker;
     use rumormill_core::Status;
 
     fn played(preset: Preset, seconds: u64) -> Frame {
-        let mut machine = SimWorker::new(|| 0.0);
+        let mut worker = SimWorker::new(|| 0.0);
         let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-        let look = ReportOptions { text: true, ..ReportOptions::default() };
-        machine.execute(Command::Start {
-            run: 1,
-            scenario,
-            script: preset.script,
-            goes_back: false,
-            look: look.clone(),
-        });
+        let options = ReportOptions { text: true, ..ReportOptions::default() };
+        worker.execute(Request::new(
+            SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+            options.clone(),
+        ));
         let to_us = seconds * 1_000_000;
         loop {
-            match machine.execute(Command::Advance { to_us, look: look.clone() }) {
+            match worker.execute(Request::new(PlaybackCommand::Advance { to_us }, options.clone())) {
                 Report::Frame(frame) if frame.now_us < to_us => {}
                 Report::Frame(frame) => return *frame,
                 other => panic!("{other:?}"),
@@ -372,37 +365,38 @@ mod tests {
             assert_eq!(find(preset.name), Some(preset));
             let acts = preset.script.len();
             let frame = played(preset.clone(), 3);
-            assert!(frame.refused.is_none() && !frame.done.is_empty(), "{}", preset.name);
+            assert!(frame.refused.is_none(), "{}", preset.name);
+            assert!(!frame.done.is_empty(), "{}", preset.name);
             assert!(frame.done.len() <= acts);
         }
     }
 
     /// A running simulation of a preset, which a test can advance and inspect.
     struct Watched {
-        machine: SimWorker,
+        worker: SimWorker,
         now_us: u64,
     }
 
     impl Watched {
         fn new(preset: Preset) -> Self {
-            let mut machine = SimWorker::new(|| 0.0);
+            let mut worker = SimWorker::new(|| 0.0);
             let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
-            machine.execute(Command::Start {
-                run: 1,
-                scenario,
-                script: preset.script,
-                goes_back: false,
-                look: ReportOptions::default(),
-            });
-            Self { machine, now_us: 0 }
+            worker.execute(Request::new(
+                SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+                ReportOptions::default(),
+            ));
+            Self { worker, now_us: 0 }
         }
 
         /// Advances to `to_ms` and returns a frame with `node`'s details and the membership matrix.
         fn at(&mut self, to_ms: u64, node: u32) -> Frame {
             let view = ViewRequest::Beliefs(0);
-            let look = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
+            let options = ReportOptions { text: true, node: Some(node), view, ..ReportOptions::default() };
             while self.now_us < to_ms * 1_000 {
-                match self.machine.execute(Command::Advance { to_us: to_ms * 1_000, look: look.clone() }) {
+                match self
+                    .worker
+                    .execute(Request::new(PlaybackCommand::Advance { to_us: to_ms * 1_000 }, options.clone()))
+                {
                     Report::Frame(frame) if frame.now_us < to_ms * 1_000 => self.now_us = frame.now_us,
                     Report::Frame(frame) => return *frame,
                     other => panic!("{other:?}"),
@@ -416,12 +410,15 @@ mod tests {
     fn write_crosses_zones_once_and_moved_node_is_delayed() {
         let mut run = Watched::new(ocean());
         let flights = run.at(2_150, 0).flights;
-        assert_eq!(flights.iter().filter(|it| it.payload && (it.from < 12) != (it.to < 12)).count(), 1);
+        assert_eq!(
+            flights.iter().filter(|flight| flight.payload && (flight.from < 12) != (flight.to < 12)).count(),
+            1
+        );
         let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.learned);
-        assert_eq!(learned(&mut run), Some((2_100_000, 1)));
+        assert_eq!(learned(&mut run), Some(Arrival { at_us: 2_100_000, hops: 1 }));
         let mut moved = ocean();
         moved.script.push((1_900_000, Operation::Move { node: 5, away_us: 300_000, degrees: 0 }));
-        assert_eq!(learned(&mut Watched::new(moved)), Some((2_400_000, 1)));
+        assert_eq!(learned(&mut Watched::new(moved)), Some(Arrival { at_us: 2_400_000, hops: 1 }));
     }
 
     /// Returns the number of nodes whose member list shows node `of` with `status`.
@@ -457,10 +454,12 @@ mod tests {
     #[test]
     fn partition_diverges_until_heal_and_keeps_increments() {
         let mut run = Watched::new(partition());
-        let (one, other) = (value(&run.at(8_000, 3)), value(&run.at(8_100, 30)));
+        let one = value(&run.at(8_000, 3));
+        let other = value(&run.at(8_100, 30));
         assert_eq!((one.as_str(), other.as_str()), ("\"red\"", "\"blue\""));
         let healed = run.at(25_000, 3);
-        assert!(healed.spread.converged && !healed.spread.cut);
+        assert!(healed.spread.converged);
+        assert!(!healed.spread.cut);
         let entries = &text(&healed)
             .node
             .as_ref()
@@ -506,7 +505,8 @@ mod tests {
         let mut run = Watched::new(conflict());
         for (at_ms, node) in [(4_000, 0), (4_010, 12), (4_020, 19)] {
             let kept = value(&run.at(at_ms, node));
-            assert!(kept.contains("ada") && kept.contains("bob"), "{kept}");
+            assert!(kept.contains("ada"), "{kept}");
+            assert!(kept.contains("bob"), "{kept}");
         }
         assert_eq!(value(&run.at(9_000, 12)), "\"eve\"");
     }
@@ -514,13 +514,15 @@ mod tests {
     #[test]
     fn false_suspicion_is_refuted_in_time() {
         let mut run = Watched::new(suspicion());
-        let (mut suspected, mut down) = (0, 0);
+        let mut suspected = 0;
+        let mut down = 0;
         for step in 1..=60 {
             let frame = run.at(2_000 + step * 100, 0);
             suspected = suspected.max(believing(&frame, 12, Status::Suspect));
             down += believing(&frame, 12, Status::Down);
         }
-        assert!(suspected > 0 && down == 0, "{suspected} suspected it, {down} marked it down");
+        assert!(suspected > 0, "{suspected} suspected it, {down} marked it down");
+        assert!(down == 0, "{suspected} suspected it, {down} marked it down");
         let end = run.at(12_000, 12);
         assert_eq!(believing(&end, 12, Status::Alive), 20);
         let inside =

@@ -1,6 +1,6 @@
 //! Remembers the values that the settings panel had during a simulation, so that a seek can restore them.
 
-use crate::lab::wire::setup::Setup;
+use crate::setup::Setup;
 use rumormill_core::Tuning;
 use rumormill_sim::Network;
 
@@ -10,21 +10,21 @@ const SETUPS_MAX: usize = 256;
 
 /// The successive values of the settings panel during one simulation.
 #[derive(Clone, Debug, Default)]
-pub(in crate::lab) struct History {
-    pub(super) begun: Option<(Tuning, Network)>,
+pub(crate) struct History {
+    pub(super) initial_settings: Option<(Tuning, Network)>,
     setups: Vec<Setup>,
 }
 
 impl History {
     /// Records the settings panel's values at the start of a new simulation.
-    pub(in crate::lab) fn begin(&mut self, setup: &Setup) {
+    pub(crate) fn begin(&mut self, setup: &Setup) {
         self.setups.clear();
-        self.begun = meant(setup);
+        self.initial_settings = runtime_settings(setup);
         self.note(setup);
     }
 
     /// Records the settings panel's values after the user has changed them.
-    pub(in crate::lab) fn note(&mut self, setup: &Setup) {
+    pub(crate) fn note(&mut self, setup: &Setup) {
         if self.setups.len() == SETUPS_MAX {
             self.setups.remove(0);
         }
@@ -35,10 +35,10 @@ impl History {
 
     /// Returns the most recent settings panel values that produce `tuning` and `network`.
     pub(super) fn of(&self, tuning: Tuning, network: Network) -> Option<&Setup> {
-        self.setups.iter().rev().find(|setup| meant(setup) == Some((tuning, network)))
+        self.setups.iter().rev().find(|setup| runtime_settings(setup) == Some((tuning, network)))
     }
 }
 
-fn meant(setup: &Setup) -> Option<(Tuning, Network)> {
+fn runtime_settings(setup: &Setup) -> Option<(Tuning, Network)> {
     setup.scenario().ok().map(|scenario| (scenario.tuning, scenario.network))
 }

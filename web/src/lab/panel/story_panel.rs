@@ -2,16 +2,17 @@
 
 use crate::compare::Curves;
 use crate::lab::model::action::Action;
-use crate::lab::model::story::{Caption, Move, STEPS};
+use crate::lab::model::scenes::STEPS;
+use crate::lab::model::story::{Caption, Move};
 use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
 
-pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
+pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<()>) -> Html {
     let Caption { step, title, text, button, is_playing } = caption;
-    let go = |wish| on.reform(move |()| Action::Story(wish));
+    let go = |movement| on.reform(move |()| Action::Story(movement));
     html! {
-        <section class="panel story" aria-label="Story" data-testid="story">
+        <section class="panel story" aria-label="Story" data-testid="story" data-step={step.to_string()}>
             <h2 class="story-title"><span class="muted num">{ format!("{step} of {STEPS}") }</span>{ " " }{ title }</h2>
             <p class="story-text" aria-live="polite" data-testid="story-text">{ text }</p>
             if button.is_none() && !is_playing {
@@ -21,8 +22,8 @@ pub(in crate::lab) fn story(caption: Caption, on: &Callback<Action>, on_share: C
                 if step > 1 {
                     <Button label="Back" kind={ButtonKind::Quiet} testid="story-back" onclick={go(Move::To(step - 1))} />
                 }
-                if let Some((label, wish)) = button {
-                    <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(wish)} />
+                if let Some((label, movement)) = button {
+                    <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(movement)} />
                 } else {
                     <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>
                     <a class="button story-away" href={Route::to(Section::Live, "").to_string()}>{ "Open Live" }</a>

@@ -2,15 +2,15 @@
 //! a list of the members for screen readers. It is repainted on an animation frame only if something has
 //! changed or is moving.
 
-use super::input::{self, PULSE_MS};
+use super::input::{self, MESH_MAX, PULSE_MS};
 use super::symbols::{self, Fill};
 use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
 use crate::draw::nodes::WriteState;
 use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
 use crate::live::model::flash::{Flash, TRAVEL_MS};
+use crate::live::model::link::Tab;
 use crate::live::model::members::MemberRow;
-use crate::live::model::state::View;
 use crate::live::model::zones;
 use crate::live::msg;
 use crate::live::screen::Screen;
@@ -89,14 +89,16 @@ impl Component for Graph {
                 return false;
             }
             Msg::ReducedMotion(is_still) => {
-                (self.is_still, self.is_changed) = (is_still, true);
+                self.is_still = is_still;
+                self.is_changed = true;
                 return false;
             }
             Msg::Hover(event) => (hit(&event), false),
             Msg::Click(event) => (hit(&event), true),
             Msg::Key(event) if event.key() == "Enter" => (self.selected_index(screen), true),
             Msg::Key(event) => {
-                let (count, stride) = (screen.rows.len() as u32, self.figure.layout.stride());
+                let count = screen.rows.len() as u32;
+                let stride = self.figure.layout.stride();
                 let Some(selected) = step(&event.key(), self.selected_index(screen), count, stride) else {
                     return false;
                 };
@@ -105,7 +107,9 @@ impl Component for Graph {
             }
         };
         let selected = selected.and_then(|at| Some(screen.rows.get(at as usize)?.id.clone()));
-        if let Some(id) = selected.as_ref().filter(|_| opens) {
+        if let Some(id) = selected.as_ref()
+            && opens
+        {
             screen.on.emit(msg::Msg::Open(screen.link.to_member(id)));
         }
         let is_changed = std::mem::replace(&mut self.selected, selected) != self.selected;
@@ -121,7 +125,7 @@ impl Component for Graph {
             _ => screen.link.key.is_some().then_some(["same version", "different or missing"]),
         };
         let lines = match view {
-            ViewKind::Ring => Some("connection"),
+            ViewKind::Ring | ViewKind::Zones if screen.rows.len() <= MESH_MAX => Some("connection"),
             ViewKind::Tree => Some("forwards to"),
             ViewKind::Propagation => Some("path of the write"),
             _ => None,
@@ -140,7 +144,7 @@ impl Component for Graph {
                     }) }
                 </canvas>
                 <p class="live-graph-selection" aria-hidden="true">{ selected.map(|at| describe(&screen.rows[at as usize])) }</p>
-                { symbols::legend(&screen.rows, data, lines) }
+                { symbols::legend(&screen.rows, &self.fills, data, lines) }
             </div>
         }
     }
@@ -166,9 +170,20 @@ impl Graph {
         if *kind == ViewKind::Zones {
             cluster.zones = zones::groups(&view, &screen.rows);
         }
+        // Overview has no space for round-trip times, and a few scattered names would only hide nodes.
+        let is_compact = *kind == ViewKind::Zones && screen.link.tab == Tab::Overview;
+        if is_compact {
+            cluster.zones.titles.iter_mut().for_each(|[_, below]| below.clear());
+        }
         self.connections.clone_from(&cluster.connections);
-        self.fills = screen.rows.iter().map(|row| fill(row, &view, *kind)).collect();
+        if screen.rows.len() > MESH_MAX {
+            cluster.connections.clear();
+        }
+        self.fills = screen.rows.iter().map(|row| fill(row, screen, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
+        if is_compact && self.figure.names.len() < screen.rows.len() * 3 / 4 {
+            self.figure.names.clear();
+        }
         self.is_changed = true;
     }
 
@@ -176,7 +191,8 @@ impl Graph {
         if self.painter.fit() {
             self.read_model(props);
         }
-        let (screen, now_ms) = (&props.screen, now_ms());
+        let screen = &props.screen;
+        let now_ms = now_ms();
         self.flashes.extend(screen.model.borrow_mut().flashes.drain(..));
         self.flashes.retain(|flash| {
             now_ms <= flash.departs_ms + TRAVEL_MS + if flash.is_payload { PULSE_MS } else { 0.0 }
@@ -188,7 +204,8 @@ impl Graph {
         if !std::mem::take(&mut self.is_changed) && !has_moved {
             return;
         }
-        let (layout, selected) = (&self.figure.layout, self.selected_index(screen));
+        let layout = &self.figure.layout;
+        let selected = self.selected_index(screen);
         let peer =
             |&(a, b): &(u32, u32)| [(a, b), (b, a)].into_iter().find(|(end, _)| Some(*end) == selected);
         let linked = self.connections.iter().filter_map(peer).map(|(_, peer)| peer).collect();
@@ -206,11 +223,12 @@ impl Graph {
     }
 }
 
-fn fill(row: &MemberRow, view: &View, kind: ViewKind) -> Fill {
+fn fill(row: &MemberRow, screen: &Screen, kind: ViewKind) -> Fill {
+    let view = screen.view();
     if kind != ViewKind::Propagation {
-        return row.replica.map_or_else(|| Fill::by_health(row), Fill::from);
+        return row.replica.map_or_else(|| Fill::by_health(row, &screen.summary), Fill::from);
     }
-    Fill::Data(match view.queries.propagation.as_ref().and_then(|it| it.responses.get(&row.id)) {
+    Fill::Data(match view.queries.propagation.as_ref().and_then(|write| write.responses.get(&row.id)) {
         Some(Ok(arrival)) => arrival.is_some().into(),
         _ => WriteState::Unknown,
     })

@@ -14,6 +14,10 @@ use rumormill_core::{NodeId, sort::sort};
 /// Duration of the ring that marks the arrival of a write, in milliseconds.
 pub(super) const PULSE_MS: f64 = 700.0;
 
+/// Maximum number of nodes for which all connections are drawn. A larger graph shows only the connections that carry a
+/// write or belong to the selected node.
+pub(in crate::live) const MESH_MAX: usize = 12;
+
 /// Returns the broadcast tree of the connected node's strategy, if it can be computed from the member list.
 pub(in crate::live) fn tree_of_strategy(view: &View) -> Option<BroadcastTree> {
     BroadcastTree::of(&view.status.as_deref()?.tuning, zones::are_several(view))
@@ -25,8 +29,8 @@ pub(super) fn index(rows: &[MemberRow], id: &NodeId) -> Option<u32> {
 
 /// Describes the cluster for the layout, except for its zones.
 pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
-    let (observer, tree) =
-        (rows.iter().position(|row| row.is_self).map(|at| at as u32), tree_of_strategy(view));
+    let observer = rows.iter().position(|row| row.is_self).map(|at| at as u32);
+    let tree = tree_of_strategy(view);
     // The engine orders members by the bytes of their names. If the tree depends on the writer, its root is the
     // connected node. Members without an address come last.
     let mut ring: Vec<u32> = view.members.keys().filter_map(|id| index(rows, id)).collect();
@@ -89,7 +93,8 @@ pub(super) fn messages(
     is_still: bool,
     now_ms: f64,
 ) -> Vec<Layer> {
-    let (mut in_flight, mut pulses) = (Vec::new(), Vec::new());
+    let mut in_flight = Vec::new();
+    let mut pulses = Vec::new();
     for flash in flashes {
         let ends = index(rows, &flash.from).zip(index(rows, &flash.to));
         let Some((from, to)) = ends.and_then(|(from, to)| layout.line(from, to)) else { continue };
@@ -97,10 +102,20 @@ pub(super) fn messages(
             let part = ((now_ms - start_ms) / span_ms) as f32;
             (0.0..=1.0).contains(&part).then_some(if is_still { 0.5 } else { part })
         };
+        if flash.is_payload
+            && let Some(part) = progress(flash.departs_ms, TRAVEL_MS + PULSE_MS)
+        {
+            pulses.push(layer(
+                Color::Band,
+                0.6 * (1.0 - part),
+                Ink::Stroke(1.25),
+                Shapes::Lines(vec![(from, to)]),
+            ));
+        }
         if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {
             in_flight.push(nodes::Message { from, to, part, is_payload: flash.is_payload, is_lost: false });
-        } else if let Some(part) =
-            progress(flash.departs_ms + TRAVEL_MS, PULSE_MS).filter(|_| flash.is_payload)
+        } else if let Some(part) = progress(flash.departs_ms + TRAVEL_MS, PULSE_MS)
+            && flash.is_payload
         {
             let circle = Shapes::Circles(layout.node_radius * (1.0 + 1.2 * part), vec![to]);
             pulses.push(layer(Color::Band, 1.0 - part, Ink::Stroke(3.0), circle));

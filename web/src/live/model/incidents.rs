@@ -5,6 +5,7 @@
 //! to the node that recorded it (its witness), or omitted because another record covers it.
 
 use rumormill_api::IncidentView;
+use rumormill_api::causes::{NODE_LOST, Record};
 use rumormill_core::NodeId;
 
 /// Maximum expected difference between the times at which two nodes notice the same event, in microseconds.
@@ -13,33 +14,24 @@ const TOLERANCE_US: u64 = 5_000_000;
 /// Upper bound on the time that a service's first health check is expected to take, in microseconds.
 const FIRST_CHECK_US: u64 = 1_000_000;
 
-/// The outcome of a service's incident if the witness lost contact with the service's node.
-pub const NODE_LOST: &str = "gone with its node";
-
-/// An incident, and the node that recorded it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Incident {
-    pub view: IncidentView,
-    pub witness: NodeId,
-    /// For the incident of a member, the names of its services when the incident began. Released nodes report none.
-    pub affected: Vec<String>,
-}
-
 /// Returns the incidents that no other incident covers. If two cover each other, the first is kept.
-pub fn distinct<'a>(all: impl Iterator<Item = &'a Incident>, own: &[Incident]) -> Vec<&'a Incident> {
+pub fn distinct<'a>(all: impl Iterator<Item = &'a Record>, own: &[Record]) -> Vec<&'a Record> {
     // An incident counts as ongoing only if the connected node also reports it as ongoing.
-    let is_confirmed = |it: &IncidentView| {
-        own.iter().any(|Incident { view, .. }| {
-            is_ongoing(view) && is_same_subject(view, it) && view.state == it.state
+    let is_confirmed = |record: &IncidentView| {
+        own.iter().any(|Record { view, .. }| {
+            is_ongoing(view) && is_same_subject(view, record) && view.state == record.state
         })
     };
-    let mut kept: Vec<&Incident> = Vec::new();
-    for new in all.filter(|it| !is_start(&it.view) && (!is_ongoing(&it.view) || is_confirmed(&it.view))) {
+    let mut kept: Vec<&Record> = Vec::new();
+    for new in all
+        .filter(|record| !is_start(&record.view) && (!is_ongoing(&record.view) || is_confirmed(&record.view)))
+    {
         // Two records from the same witness are separate incidents, unless they start at the same time and
         // are thus duplicates.
-        let is_rival = |it: &Incident| it.witness != new.witness || it.view.since_us == new.view.since_us;
-        if !kept.iter().any(|it| is_rival(it) && covers(&it.view, &new.view)) {
-            kept.retain(|it| !(is_rival(it) && covers(&new.view, &it.view)));
+        let is_rival =
+            |record: &Record| record.witness != new.witness || record.view.since_us == new.view.since_us;
+        if !kept.iter().any(|record| is_rival(record) && covers(&record.view, &new.view)) {
+            kept.retain(|record| !(is_rival(record) && covers(&new.view, &record.view)));
             kept.push(new);
         }
     }
@@ -56,7 +48,8 @@ fn covers(a: &IncidentView, b: &IncidentView) -> bool {
     }
     let leeway_us = if a.began_earlier || is_instant(a) { 0 } else { TOLERANCE_US };
     let begins_in_time = a.since_us <= b.since_us + leeway_us;
-    let (a_until_us, b_until_us) = (a.until_us.unwrap_or(u64::MAX), b.until_us.unwrap_or(u64::MAX));
+    let a_until_us = a.until_us.unwrap_or(u64::MAX);
+    let b_until_us = b.until_us.unwrap_or(u64::MAX);
     let lasts_as_long = a_until_us.saturating_add(TOLERANCE_US) >= b_until_us;
     let ends_in_time = a_until_us <= b_until_us.saturating_add(TOLERANCE_US);
     let is_alike = a.state == b.state;
@@ -85,10 +78,10 @@ fn is_same_subject(a: &IncidentView, b: &IncidentView) -> bool {
 
 /// Returns `true` if the incident only reflects that a service is down between its node's start and its first
 /// health check.
-fn is_start(it: &IncidentView) -> bool {
-    it.service.is_some()
-        && it.began_earlier
-        && it.until_us.is_some_and(|us| us < it.since_us + FIRST_CHECK_US)
+fn is_start(record: &IncidentView) -> bool {
+    record.service.is_some()
+        && record.began_earlier
+        && record.until_us.is_some_and(|us| us < record.since_us + FIRST_CHECK_US)
 }
 
 fn ends(incident: &IncidentView, then: &str) -> bool {

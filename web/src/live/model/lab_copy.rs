@@ -2,12 +2,12 @@
 //! configuration and data, and the measured latency. A real network can behave differently from this model.
 
 use crate::format::counted;
-use crate::lab::model::handoff::Handoff;
-use crate::lab::wire::protocol::Operation;
-use crate::lab::wire::setup::{Field, NODES_MAX, Setup, Variation};
+use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
 use crate::live::model::values::parts;
-use crate::runs::band::median;
+use crate::protocol::Operation;
+use crate::setup::{Field, NODES_MAX, Setup, Variation};
+use crate::worker::batch::band::median;
 use rumormill_api::exact::Json;
 use rumormill_core::ordered::Map;
 use rumormill_core::sort::sort_by;
@@ -139,7 +139,8 @@ fn script(view: &View, nodes: &NodeMap<'_>) -> Script {
 /// Returns the writes that recreate an entry, or an empty vector if it cannot be recreated.
 fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<Operation> {
     let Some(node) = nodes.up.first().copied() else { return Vec::new() };
-    let (key, text) = (key.to_owned(), |value: &Json| value.0.get().to_owned());
+    let key = key.to_owned();
+    let text = |value: &Json| value.0.get().to_owned();
     match kind {
         Kind::Register => vec![Operation::Write { node, key, value: text(value) }],
         Kind::Counter => {
@@ -147,12 +148,15 @@ fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<O
         }
         Kind::Set => parts(value)
             .iter()
-            .map(|it| Operation::Add { node, key: key.clone(), element: text(it) })
+            .map(|part| Operation::Add { node, key: key.clone(), element: text(part) })
             .collect(),
         // Recreate conflicting values by writing each one concurrently on a different node.
         Kind::MultiValue => {
-            let put =
-                |(node, it): (&u32, Json)| Operation::Put { node: *node, key: key.clone(), value: text(&it) };
+            let put = |(node, part): (&u32, Json)| Operation::Put {
+                node: *node,
+                key: key.clone(),
+                value: text(&part),
+            };
             let values = Some(parts(value)).filter(|values| values.len() <= nodes.up.len());
             nodes.up.iter().zip(values.unwrap_or_default()).map(put).collect()
         }
@@ -205,7 +209,8 @@ mod tests {
     }
 
     fn round_trip(at_us: u64, took_us: u64) -> [TraceRecord; 2] {
-        let (kind, cause) = (MessageKind::Summary, Cause::Round);
+        let kind = MessageKind::Summary;
+        let cause = Cause::Round;
         let sent = Event::Sent { to: Some(id("b")), number: 1, kind, bytes: 9, writes: 0, cause };
         let kind = MessageKind::InSync;
         let answer = Event::Received { from: id("b"), number: 2, kind, bytes: 9, news: false };
@@ -224,11 +229,14 @@ mod tests {
         assert!(text.contains("the default of"), "{text}");
 
         let mut set = entry("tags", 1);
-        (set.kind, set.value) = (Kind::Set, json!(["x", 2]).into());
+        set.kind = Kind::Set;
+        set.value = json!(["x", 2]).into();
         let mut conflict = entry("owner", 1);
-        (conflict.kind, conflict.value) = (Kind::MultiValue, json!(["ada", "bob"]).into());
+        conflict.kind = Kind::MultiValue;
+        conflict.value = json!(["ada", "bob"]).into();
         let mut crowded = entry("owners", 1);
-        (crowded.kind, crowded.value) = (Kind::MultiValue, json!(["ada", "bob", "cyd"]).into());
+        crowded.kind = Kind::MultiValue;
+        crowded.value = json!(["ada", "bob", "cyd"]).into();
         let mut counter = entry("visits", 7);
         counter.kind = Kind::Counter;
         let status = Box::new(view.status.as_deref().expect("the view should have a status").clone());

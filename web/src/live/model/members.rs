@@ -8,7 +8,7 @@ use crate::live::model::queries::Details;
 use crate::live::model::replicas::Replica;
 use crate::live::model::services::Counts;
 use crate::live::model::state::{SeenMember, View};
-use crate::live::model::zones::zone;
+use rumormill_api::causes::is_browser_tab;
 use rumormill_api::{CapacityLevel, MemberView};
 use rumormill_core::engine::SyncState;
 use rumormill_core::ordered::Map;
@@ -119,6 +119,7 @@ pub struct MemberRow {
     pub id: NodeId,
     /// Whether this member is the connected node.
     pub is_self: bool,
+    pub is_browser_tab: bool,
     pub health: Health,
     pub address: Option<String>,
     /// The member's SWIM incarnation number.
@@ -150,7 +151,14 @@ impl MemberRow {
     /// Returns `true` if the member counts towards the size of the cluster. Members that have left do not, nor
     /// do browser nodes that are down, because closing a tab is routine.
     pub fn is_expected(&self) -> bool {
-        self.health.is_up() || (self.health != Health::Left && self.address.is_some())
+        self.health.is_up() || (self.health != Health::Left && !self.is_browser_tab)
+    }
+
+    /// Returns `true` for a browser node that is down or has left. It is hidden by default.
+    pub fn is_closed_tab(&self) -> bool {
+        self.is_browser_tab
+            && matches!(self.health, Health::Down | Health::Left)
+            && self.instances.total() == 0
     }
 
     pub fn needs_attention(&self) -> bool {
@@ -161,7 +169,11 @@ impl MemberRow {
 
     /// Returns the member's address without the usual `ws://` prefix and `/gossip` suffix.
     pub fn host(&self) -> &str {
-        let address = self.address.as_deref().unwrap_or("browser node");
+        let address = self.address.as_deref().unwrap_or(if self.is_browser_tab {
+            "browser node"
+        } else {
+            "no address"
+        });
         address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip")
     }
 }
@@ -179,18 +191,19 @@ pub fn rows(view: &View, now_ms: u64) -> Vec<MemberRow> {
 }
 
 fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> MemberRow {
-    let (seen, clock_us) = (&member.view, view.node_clock_us(now_ms));
+    let seen = &member.view;
+    let clock_us = view.node_clock_us(now_ms);
     // Extrapolate the waiting time between updates, but only while the dashboard is connected.
     let unanswered_ms = seen.unanswered_ms.map(|waited_ms| match view.is_current() {
         true => waited_ms + clock_us.saturating_sub(member.updated_us) / 1_000,
         false => waited_ms,
     });
-    let own = view.status.as_ref().filter(|_| seen.is_self);
+    let own = if seen.is_self { view.status.as_ref() } else { None };
     let health = Health::of(own.map_or(seen.status, |own| own.status), unanswered_ms);
     let report = view.queries.reports.get(&seen.id);
     let details =
-        report.and_then(|report| report.details.as_ref()).filter(|it| it.generation == seen.generation);
-    let running = details.filter(|_| health.is_up());
+        report.and_then(|report| report.details.as_ref()).filter(|known| known.generation == seen.generation);
+    let running = if health.is_up() { details } else { None };
     let queried = running.zip(report).map(|(Details { store, .. }, report)| StoreSample {
         at_us: clock_us.saturating_sub(now_ms.saturating_sub(report.at_ms) * 1_000),
         writes: store.version,
@@ -199,6 +212,7 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
+        is_browser_tab: is_browser_tab(seen),
         health,
         address: seen.address.clone(),
         incarnation: seen.incarnation.0,
@@ -220,13 +234,17 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         report_age_ms: seen.report.as_ref().map(|report| clock_us.saturating_sub(report.at_us) / 1_000),
         replica: view.queries.replicas.as_ref().map(|replicas| replicas.of(view, seen)),
         instances,
-        version: own.map(|own| &own.version).or(details.map(|it| &it.version)).cloned().unwrap_or_default(),
+        version: own
+            .map(|own| &own.version)
+            .or(details.map(|known| &known.version))
+            .cloned()
+            .unwrap_or_default(),
         uptime_ms: own
             .map(|own| own.uptime_ms)
             .or_else(|| Some(running?.uptime_ms + now_ms.saturating_sub(report?.at_ms))),
-        fanout: own.map(|own| own.tuning.fanout).or(running.map(|it| it.tuning.fanout)),
+        fanout: own.map(|own| own.tuning.fanout).or(running.map(|known| known.tuning.fanout)),
         zone: zone(seen, view).to_owned(),
-        tags: labels::tags(&seen.tags),
+        tags: labels::tags(&seen.tags).join(", "),
         warning: running.and_then(warning),
     }
 }
@@ -256,8 +274,11 @@ fn sync_status(member: &MemberView, queried: Option<StoreSample<'_>>, view: &Vie
     }
     // A node hides its hash from a scoped token.
     let own = view.status.as_ref().map(|status| &status.store).filter(|store| !store.hash.is_empty());
-    let reported =
-        member.report.as_ref().map(|it| StoreSample { at_us: it.at_us, writes: it.version, hash: &it.store });
+    let reported = member.report.as_ref().map(|report| StoreSample {
+        at_us: report.at_us,
+        writes: report.version,
+        hash: &report.store,
+    });
     let sample = queried.into_iter().chain(reported).max_by_key(|sample| sample.at_us);
     let (Some(sample), Some(own)) = (sample, own) else { return SyncStatus::Unknown };
     let settled = view.writes_at(sample.at_us.saturating_sub(REPLICATION_US));
@@ -268,6 +289,13 @@ fn sync_status(member: &MemberView, queried: Option<StoreSample<'_>>, view: &Vie
         writes if writes > own.version => SyncStatus::Ahead(writes - own.version),
         _ => SyncStatus::Diverged,
     }
+}
+
+/// The zone tag that is assumed until the connected node reports its configured one.
+const ZONE_TAG: &str = "zone";
+
+pub fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
+    member.tags.get(view.queries.zone_tag.as_deref().unwrap_or(ZONE_TAG)).map_or("", String::as_str)
 }
 
 #[cfg(test)]
@@ -308,7 +336,8 @@ mod tests {
 
     #[test]
     fn queried_status_replaces_a_missing_or_older_report() {
-        let (old_us, new_us) = (5 * SECOND_US, 11 * SECOND_US);
+        let old_us = 5 * SECOND_US;
+        let new_us = 11 * SECOND_US;
         let members =
             vec![own("a"), member("b", Status::Alive), reported("c", 3, old_us), reported("d", 3, new_us)];
         let mut view = view(members);
@@ -317,8 +346,8 @@ mod tests {
             let mut json = serde_json::to_value(status(name, writes)).expect("a status serialises");
             json["generation"] = view.members.get(&id).expect("a member").view.generation.0.into();
             let report = view.queries.reports.or_default(id);
-            (report.details, report.at_ms) =
-                (Some(serde_json::from_value(json).expect("valid details")), 1_000);
+            report.details = Some(serde_json::from_value(json).expect("valid details"));
+            report.at_ms = 1_000;
         }
         let labels: Vec<_> = rows(&view, 1_000).iter().map(|row| row.sync.label()).collect();
         assert_eq!(labels, ["in sync", "in sync", "1 write behind", "2 writes behind"]);

@@ -7,8 +7,8 @@ use crate::live::model::lost_writes::LostWrites;
 use crate::live::model::propagation::Propagation;
 use crate::live::model::replay::Gathering;
 use crate::live::model::replicas::Replicas;
-use crate::live::model::state::View;
 use rumormill_api::exact::{Command, Json, Reply, Request};
+use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{
     ArrivalRequest, CapacityView, DiskView, ExtendedIncidentList, FactList, InstanceList, InstanceView,
     MemberView, PeerQuery, SeenView, StoreView, SyncView,
@@ -52,6 +52,22 @@ pub struct Demand<'a> {
     pub propagation: bool,
     /// The key whose versions are queried.
     pub key: Option<&'a str>,
+}
+
+/// The state of the cluster that determines which queries are due.
+#[derive(Debug)]
+pub struct Cluster<'a> {
+    /// The connected node.
+    pub own: &'a NodeId,
+    /// The members that can be expected to respond, including the connected node.
+    pub members: Vec<&'a MemberView>,
+    /// Whether the connected node records facts.
+    pub has_facts: bool,
+    /// Whether the dashboard still lists members that the connected node has purged.
+    pub has_purged_members: bool,
+    pub events: &'a EventLog,
+    /// The time on the connected node's clock, in microseconds.
+    pub clock_us: u64,
 }
 
 /// The fields of a member's status that the dashboard displays.
@@ -128,9 +144,13 @@ pub struct Queries {
     pub replicas: Option<Replicas>,
     /// The members' traces, while they are being collected for a recording.
     pub recording: Option<Gathering>,
+    /// The names of the members that are missing from the latest recording, or an empty string.
+    pub unrecorded: String,
     /// Name of the member tag that the connected node uses to assign zones.
     pub zone_tag: Option<String>,
     pub incidents: IncidentLog,
+    /// The nodes that are in maintenance. Nodes before version 0.3.0 report none.
+    pub maintenance: Vec<NodeMaintenance>,
     pub lost_writes: LostWrites,
     /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
     pub backfill_after_us: Option<u64>,
@@ -150,15 +170,15 @@ impl Queries {
     }
 
     /// Returns the queries that are due at `now_ms`.
-    pub fn due(&mut self, view: &View, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
-        let Some(own) = view.node() else { return Vec::new() };
-        let members: Vec<&MemberView> = view.queryable().collect();
+    pub fn due(&mut self, cluster: &Cluster<'_>, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
+        let own = cluster.own;
+        let members = &cluster.members;
         let sweep_ms = members.len() as u64 * PER_MEMBER_MS;
-        self.select(view, demand, sweep_ms.max(REPORT_MS), now_ms);
+        self.select(cluster, demand, sweep_ms.max(REPORT_MS), now_ms);
         let mut due = Vec::new();
         if let Some(after_us) = self.backfill_after_us.take() {
             due.push((Query::Events(after_us), 0));
-            due.extend(view.has_facts().then_some((Query::Facts(after_us), 0)));
+            due.extend(cluster.has_facts.then_some((Query::Facts(after_us), 0)));
         }
         // The instance list can be large, and is always sent whole.
         let instances_ms = FAST_MS.max(self.instances.as_ref().map_or(0, Vec::len) as u64);
@@ -168,11 +188,15 @@ impl Queries {
         rumormill_core::sort::sort_by(&mut others, |a, b| a.generation.cmp(&b.generation));
         let oldest = [Source::Oldest, Source::SecondOldest].into_iter().zip(&others);
         due.extend(oldest.map(|(source, member)| (Query::Incidents(source, member.id.clone()), TIMEOUT_MS)));
+        let names: Vec<&NodeId> = others.iter().map(|member| &member.id).collect();
+        for member in self.incidents.returned(&names) {
+            due.push((Query::Incidents(Source::Returned, member), TIMEOUT_MS));
+        }
         due.extend(self.lost_writes.former().map(|writer| (Query::Received(writer.clone()), FAST_MS)));
         // Updates do not report purged members, but the node's member list reveals them.
-        due.extend((view.known() < view.members.len()).then(|| (Query::Report(own.clone()), REPORT_MS)));
+        due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
         let is_awaited = |id: &NodeId| {
-            demand.propagation && self.propagation.as_ref().is_some_and(|it| it.is_due(id, now_ms))
+            demand.propagation && self.propagation.as_ref().is_some_and(|current| current.is_due(id, now_ms))
         };
         let ids = || members.iter().map(|member| member.id.clone());
         due.extend(ids().filter(is_awaited).map(|id| (Query::Arrival(id), sweep_ms.max(FAST_MS))));
@@ -199,18 +223,19 @@ impl Queries {
 
     /// Updates the key whose versions are queried, and the write whose propagation is queried. A write is
     /// tracked for at least `hold_ms`, so that a busy cluster does not restart the queries continuously.
-    fn select(&mut self, view: &View, demand: Demand<'_>, hold_ms: u64, now_ms: u64) {
+    fn select(&mut self, cluster: &Cluster<'_>, demand: Demand<'_>, hold_ms: u64, now_ms: u64) {
         let is_other_key = self.replicas.as_ref().map(|replicas| replicas.key.as_str()) != demand.key;
         if is_other_key {
             self.replicas = demand.key.map(|key| Replicas::new(key.to_owned()));
             self.abandon(&|query| matches!(query, Query::Versions(_)));
         }
-        let change = view.events.latest_change(demand.key);
-        let (write, tracked) = (change.and_then(|row| row.write.as_ref()), self.propagation.as_ref());
-        let is_held = !is_other_key && tracked.is_some_and(|it| now_ms < it.since_ms + hold_ms);
-        if !is_held && write != tracked.map(|it| &it.write) {
+        let change = cluster.events.latest_change(demand.key);
+        let write = change.and_then(|row| row.write.as_ref());
+        let tracked = self.propagation.as_ref();
+        let is_held = !is_other_key && tracked.is_some_and(|current| now_ms < current.since_ms + hold_ms);
+        if !is_held && write != tracked.map(|current| &current.write) {
             self.propagation = change.zip(write).map(|(row, write)| {
-                let is_recent = view.node_clock_us(now_ms) < row.at_us + ANIMATED_FOR_US;
+                let is_recent = cluster.clock_us < row.at_us + ANIMATED_FOR_US;
                 Propagation::new(row.subject.clone(), write.clone(), is_recent, now_ms)
             });
             self.abandon(&|query| matches!(query, Query::Arrival(_)));
@@ -247,6 +272,7 @@ impl Queries {
 
     /// Builds a query for the full trace of each of `members`.
     pub fn request_traces(&mut self, members: &[NodeId], own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
+        self.unrecorded.clear();
         self.recording = Some(Gathering::new(members.iter().cloned(), now_ms));
         members.iter().filter_map(|member| self.request(Query::Trace(member.clone()), own, now_ms)).collect()
     }
@@ -267,16 +293,18 @@ impl Queries {
             Query::Config => self.config = parse(value).ok(),
             Query::ZoneTag => self.zone_tag = parse(value).ok().or(self.zone_tag.take()),
             Query::Events(_) => events.add_records(parse(value).unwrap_or_default(), has_facts),
-            Query::Facts(_) => {
-                events.add_facts(&parse::<WithFacts>(value).map(|it| it.facts.records).unwrap_or_default())
-            }
+            Query::Facts(_) => events
+                .add_facts(&parse::<WithFacts>(value).map(|reply| reply.facts.records).unwrap_or_default()),
             Query::Received(writer) => {
                 if let Ok(SeenView { writes }) = parse(value) {
                     self.lost_writes.on_received(&writer, writes, now_ms);
                 }
             }
             Query::Incidents(source, member) => {
-                if let Ok(ExtendedIncidentList { incidents, .. }) = parse(value) {
+                if let Ok(ExtendedIncidentList { incidents, maintenance, .. }) = parse(value) {
+                    if source == Source::Connected {
+                        self.maintenance = maintenance;
+                    }
                     self.incidents.record(source, member, incidents);
                 }
             }

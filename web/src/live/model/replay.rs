@@ -3,7 +3,7 @@
 //! module performs no I/O.
 
 use crate::format::counted;
-use crate::replay::file::{NodeFacts, lines};
+use crate::worker::recording::file::{NodeFacts, partial_lines};
 use rumormill_api::{FactList, PastView};
 use rumormill_core::event::{TRACE_VERSION, TraceHeader};
 use rumormill_core::ordered::{Map, Set};
@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 /// Time to wait for the members' traces, in milliseconds. It exceeds the node's own query timeout.
-const PATIENCE_MS: u64 = 4_500;
+const TIMEOUT_MS: u64 = 10_000;
 
 /// A member's reply to the query `past`.
 #[derive(Debug, Clone, PartialEq)]
@@ -63,7 +63,13 @@ impl Gathering {
 
     /// Returns `true` if all members have responded or the deadline has passed.
     pub fn is_done(&self, now_ms: u64) -> bool {
-        now_ms.saturating_sub(self.since_ms) >= PATIENCE_MS || self.replies.values().all(Option::is_some)
+        now_ms.saturating_sub(self.since_ms) >= TIMEOUT_MS || self.replies.values().all(Option::is_some)
+    }
+
+    /// Returns the members that have not returned a trace.
+    pub fn missing(&self) -> Vec<NodeId> {
+        let failed = self.replies.iter().filter(|(_, reply)| !matches!(reply, Some(Ok(_))));
+        failed.map(|(member, _)| member.clone()).collect()
     }
 
     /// Returns the recording in the trace file format. `through` is the connected node.
@@ -86,7 +92,9 @@ impl Gathering {
             }
             records.extend(before(member, past));
             records.extend(
-                past.records.iter().map(|record| TraceRecord { at: here(past, record), ..record.clone() }),
+                past.records
+                    .iter()
+                    .map(|record| TraceRecord { at: to_local_clock(past, record), ..record.clone() }),
             );
         }
         if records.is_empty() {
@@ -103,12 +111,12 @@ impl Gathering {
             known: false,
             live: true,
         };
-        Ok(lines(&header, &all_facts, &records))
+        Ok(partial_lines(&header, &self.missing(), &all_facts, &records))
     }
 }
 
 /// Returns the record's timestamp on the connected node's clock.
-fn here(past: &PastView, record: &TraceRecord) -> Instant {
+fn to_local_clock(past: &PastView, record: &TraceRecord) -> Instant {
     Instant::from_micros(past.here_us(record.at.as_micros()))
 }
 
@@ -122,12 +130,14 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     }
     // `believed` contains the members whose status changes in the trace. `links` counts the links to each
     // peer that the trace leaves open.
-    let (mut believed, mut links) = (Set::new(), Map::<&NodeId, u32>::new());
+    let mut believed = Set::new();
+    let mut links = Map::<&NodeId, u32>::new();
     let mut events = Vec::new();
     for record in &past.records {
         match &record.event {
             TraceEvent::Node(Event::Member { id, incarnation, was, .. }) if believed.insert(id.clone()) => {
-                let (id, incarnation) = (id.clone(), *incarnation);
+                let id = id.clone();
+                let incarnation = *incarnation;
                 events.extend(was.map(|status| Event::Member { id, incarnation, status, was: None }));
             }
             TraceEvent::Node(Event::LinkUp { peer, .. }) => *links.or_default(peer) += 1,
@@ -143,14 +153,15 @@ fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     }
     for view in &past.members {
         if !believed.contains(&view.id) {
-            let (id, incarnation) = (view.id.clone(), view.incarnation);
+            let id = view.id.clone();
+            let incarnation = view.incarnation;
             events.push(Event::Member { id, incarnation, status: view.status, was: None });
         }
         if view.linked && links.get(&&view.id).is_none_or(|open| *open == 0) {
             events.push(Event::LinkUp { peer: view.id.clone(), dialed: false });
         }
     }
-    let at = here(past, first);
+    let at = to_local_clock(past, first);
     let record = |event| TraceRecord { at, node: Some(member.clone()), event: TraceEvent::Node(event) };
     events.into_iter().map(record).collect()
 }
@@ -222,20 +233,21 @@ mod tests {
         let facts =
             format!(r#","facts":{{"records":[{{"at":902400,"fact":{applied}}}],"evicted_us":900100}}"#);
         gathering.take(id("n3"), Ok(reply(&late, &facts)));
-        assert!(!gathering.is_done(PATIENCE_MS - 1) && gathering.is_done(PATIENCE_MS));
+        assert!(!gathering.is_done(TIMEOUT_MS - 1));
+        assert!(gathering.is_done(TIMEOUT_MS));
         gathering.take(id("n2"), Err("it is down".to_owned()));
         assert!(gathering.is_done(1));
 
         let lines = gathering.recording("demo", &id("n1")).expect("two members returned records");
         assert!(lines.starts_with("{\"rumormill_trace\":1,\"of\":\"cluster demo, 2 members"), "{lines}");
-        let facts = crate::replay::file::read(lines.as_bytes()).expect("a valid recording").facts;
+        let facts = crate::worker::recording::file::read(lines.as_bytes()).expect("a valid recording").facts;
         let [NodeFacts { node, facts }] = facts.as_slice() else { panic!("only n3 has facts: {facts:?}") };
         assert_eq!(
             (node.as_str(), facts.records[0].at.as_micros(), facts.evicted_us),
             ("n3", 2_400, Some(100))
         );
         let events: Vec<(u64, TraceEvent)> =
-            read(&lines).into_iter().map(|it| (it.at.as_micros(), it.event)).collect();
+            read(&lines).into_iter().map(|record| (record.at.as_micros(), record.event)).collect();
         let first = |event| (1_000, TraceEvent::Node(event));
         let believed =
             |of: &str, status| Event::Member { id: id(of), incarnation: Incarnation(1), status, was: None };
@@ -266,5 +278,12 @@ mod tests {
         assert!(gathering.recording("demo", &id("n1")).unwrap_err().contains("in time"));
         gathering.take(id("n1"), Err("the node is too old".to_owned()));
         assert_eq!(gathering.recording("demo", &id("n1")).unwrap_err(), "the node is too old");
+    }
+
+    #[test]
+    fn failed_and_unresponsive_members_are_missing() {
+        let mut gathering = Gathering::new(["a", "b"].map(id), 0);
+        gathering.take(id("a"), Err("timeout".to_owned()));
+        assert_eq!(gathering.missing(), ["a", "b"].map(id));
     }
 }

@@ -3,12 +3,13 @@
 
 use crate::live::model::events::EventLog;
 use crate::live::model::flash::{Flash, flashes};
-use crate::live::model::queries::{Demand, IDS_FROM, Outgoing, Queries};
+use crate::live::model::queries::{Cluster, Demand, IDS_FROM, Outgoing, Queries};
 use crate::live::model::rates::RateSeries;
 use crate::live::model::requests::Requests;
 use rumormill_api::exact::{EntryView, Reply, ServerMessage};
 use rumormill_api::{FactList, Gone, InstanceView, MemberView, StatusView};
 use rumormill_core::ordered::Map;
+use rumormill_core::store::RESERVED_PREFIX;
 use rumormill_core::{Kind, NodeId, Status};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -130,8 +131,17 @@ impl View {
 
     /// Returns the queries that are due for the displayed data.
     pub fn due_queries(&mut self, demand: Demand<'_>, now_ms: u64) -> Vec<Outgoing> {
+        let Some(status) = &self.status else { return Vec::new() };
         let mut queries = std::mem::take(&mut self.queries);
-        let due = queries.due(self, demand, now_ms);
+        let cluster = Cluster {
+            own: &status.node,
+            members: self.queryable().collect(),
+            has_facts: self.has_facts(),
+            has_purged_members: self.known() < self.members.len(),
+            events: &self.events,
+            clock_us: self.node_clock_us(now_ms),
+        };
+        let due = queries.due(&cluster, demand, now_ms);
         self.queries = queries;
         due
     }
@@ -153,8 +163,9 @@ impl View {
 
     /// Returns the members that can be expected to respond to queries, including the connected node.
     pub fn queryable(&self) -> impl Iterator<Item = &MemberView> {
-        self.members().filter(|it| {
-            it.is_self || (matches!(it.status, Status::Alive | Status::Joining) && it.address.is_some())
+        self.members().filter(|member| {
+            member.is_self
+                || (matches!(member.status, Status::Alive | Status::Joining) && member.address.is_some())
         })
     }
 
@@ -216,11 +227,11 @@ impl View {
     /// that no longer applies.
     fn begin(&mut self, status: &StatusView, at_us: u64, now_ms: u64) {
         let before = self.status.as_deref().filter(|before| before.cluster == status.cluster);
-        let (is_same_cluster, is_same_node) =
-            (before.is_some(), before.is_some_and(|it| it.node == status.node));
+        let is_same_cluster = before.is_some();
+        let is_same_node = before.is_some_and(|before| before.node == status.node);
         if !is_same_node || before.is_some_and(|before| before.generation != status.generation) {
             let mut queries = std::mem::take(&mut self.queries);
-            queries.lost_writes.on_switch(self);
+            queries.lost_writes.on_switch(|key| self.entries_of(key).next().cloned());
             self.queries = if is_same_cluster { queries.for_another_node() } else { Queries::default() };
             // The new node or generation may be missing writes that the previous one acknowledged.
             self.requests.remove_succeeded();
@@ -252,7 +263,8 @@ impl View {
         entries: Vec<EntryView>,
         now_ms: u64,
     ) {
-        (self.updated_us, self.updated_ms) = (at_us, now_ms);
+        self.updated_us = at_us;
+        self.updated_ms = now_ms;
         self.rates.count(&status.totals, at_us);
         if self.write_counts.back().is_none_or(|(_, count)| *count != status.store.version) {
             self.write_counts.drain(..self.write_counts.len().saturating_sub(WRITE_COUNTS_MAX - 1));
@@ -266,6 +278,9 @@ impl View {
     }
 
     fn insert(&mut self, entry: EntryView, now_ms: u64) {
+        if entry.key.starts_with(RESERVED_PREFIX) {
+            return;
+        }
         self.on_key_changed(&entry.key, now_ms);
         self.entries.insert((entry.key.clone(), entry.kind), entry);
     }
@@ -285,8 +300,8 @@ impl View {
     /// Removes the members that the connected node has purged. Updates do not report purges, so this compares
     /// with the node's queried member list.
     fn remove_purged_members(&mut self) {
-        let (known, own) =
-            (self.known(), self.status.as_ref().and_then(|own| self.queries.reports.get(&own.node)));
+        let known = self.known();
+        let own = self.status.as_ref().and_then(|own| self.queries.reports.get(&own.node));
         if let Some(own) = own.filter(|own| own.statuses.len() == known && known < self.members.len()) {
             self.members.retain(|id, _| own.statuses.contains_key(id));
             self.queries.reports.retain(|id, _| self.members.contains_key(id));
@@ -295,125 +310,5 @@ impl View {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::live::fixtures::{entry, id, member, own, snapshot, status, update};
-    use crate::live::model::requests::Outcome;
-    use rumormill_api::Totals;
-    use rumormill_api::exact::Command;
-    use rumormill_core::Generation;
-
-    fn live() -> View {
-        let mut view = View::default();
-        view.apply(snapshot(5_000_000, status("a", 1), vec![own("a"), member("b", Status::Alive)]), 1_000);
-        view
-    }
-
-    fn sending(messages: u64) -> StatusView {
-        let totals = Totals { sent_messages: messages, ..Totals::default() };
-        StatusView { totals, ..status("a", 1) }
-    }
-
-    #[test]
-    fn update_changes_only_the_listed_members_and_entries() {
-        let mut view = live();
-        let before = view.entries_revision;
-        view.apply(update(5_500_000, status("a", 1), vec![member("b", Status::Down)]), 1_500);
-        assert_eq!(view.members[&id("b")].view.status, Status::Down);
-        assert_eq!(view.members[&id("b")].updated_us, 5_500_000);
-        assert_eq!(view.members[&id("a")].updated_us, 5_000_000);
-        assert_eq!(view.entries_revision, before);
-
-        let entries = vec![entry("k", 2), entry("new", 3)];
-        let status = Box::new(status("a", 2));
-        view.apply(
-            ServerMessage::Update { at_us: 6_000_000, status, members: vec![], entries, gone: vec![] },
-            2_000,
-        );
-        let read = &view.entries[&("k".to_owned(), Kind::Register)];
-        assert_eq!(read.value.0.get(), "2");
-        assert_eq!(view.entries.len(), 2);
-    }
-
-    #[test]
-    fn removed_entry_disappears_from_the_view() {
-        let mut view = live();
-        let before = view.entries_revision;
-        let gone = vec![Gone { key: "k".to_owned(), kind: Kind::Register }];
-        let status = Box::new(status("a", 2));
-        view.apply(
-            ServerMessage::Update { at_us: 6_000_000, status, members: vec![], entries: vec![], gone },
-            2_000,
-        );
-        assert!(view.entries.is_empty());
-        assert!(view.entries_revision > before);
-    }
-
-    #[test]
-    fn write_response_updates_the_entry_immediately() {
-        let mut view = live();
-        let id = view
-            .requests
-            .add(Command::Set { key: "k".to_owned(), value: serde_json::json!(9).into() }, 1_100)
-            .id;
-        view.apply(ServerMessage::Answer { id, reply: Reply::Done(entry("k", 9)) }, 1_110);
-        assert_eq!(view.entries[&("k".to_owned(), Kind::Register)].value.0.get(), "9");
-    }
-
-    #[test]
-    fn disconnect_keeps_the_data_and_marks_it_stale() {
-        let mut view = live();
-        let request = view.requests.add(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
-        assert_eq!(view.age_ms(1_250), Some(250));
-        view.interrupt();
-        view.interrupt();
-        assert!(!view.is_current());
-        assert_eq!((view.members.len(), view.entries.len()), (2, 1));
-        assert_eq!(view.age_ms(61_000), Some(60_000));
-        view.apply(ServerMessage::Answer { id: request.id, reply: Reply::Refused(String::new()) }, 2_000);
-        assert!(view.requests.iter().map(|request| &request.outcome).eq([&Outcome::Unknown]));
-    }
-
-    #[test]
-    fn disconnect_leaves_a_gap_in_the_rates() {
-        let mut view = live();
-        view.apply(update(6_000_000, sending(10), vec![]), 2_000);
-        view.interrupt();
-        view.apply(snapshot(9_000_000, sending(400), vec![own("a")]), 5_000);
-        view.apply(update(10_000_000, sending(410), vec![]), 6_000);
-        let shown: Vec<_> = view.rates.seconds().map(|r| r.map(|r| r.sent_messages.round() as u64)).collect();
-        assert_eq!(shown, [Some(10), None, None, None, Some(10), None]);
-    }
-
-    #[test]
-    fn switching_nodes_resets_the_view_and_logs_an_event() {
-        let mut view = live();
-        view.apply(update(6_000_000, sending(10), vec![]), 2_000);
-        view.apply(snapshot(99_000_000, status("b", 4), vec![own("b")]), 3_000);
-        assert_eq!(view.node(), Some(&id("b")));
-        assert_eq!(view.members.len(), 1, "the member list is the new node's");
-        assert_eq!(view.rates.seconds().flatten().count(), 0);
-        assert_eq!(view.events.newest(1, &|_| true)[0].event, "Dashboard connected");
-    }
-
-    #[test]
-    fn node_restart_leaves_a_rate_gap_and_abandons_pending_requests() {
-        let mut view = live();
-        view.requests.add(Command::Increment { key: "c".to_owned(), by: 1 }, 1_100);
-        let reborn = StatusView { generation: Generation(8), ..sending(1_000) };
-        view.apply(snapshot(6_000_000, reborn, vec![own("a")]), 2_000);
-        assert!(view.requests.iter().map(|request| &request.outcome).eq([&Outcome::Unknown]));
-        assert_eq!(view.rates.seconds().flatten().count(), 0);
-    }
-
-    #[test]
-    fn only_snapshots_and_updates_set_the_node_clock() {
-        let mut view = live();
-        assert_eq!(view.node_clock_us(1_700), 5_700_000);
-        view.apply(ServerMessage::Trace { records: vec![], dropped: 0 }, 1_700);
-        assert_eq!(view.node_clock_us(1_900), 5_900_000);
-        assert_eq!(view.age_ms(1_900), Some(200));
-        view.apply(update(5_950_000, status("a", 1), vec![]), 1_900);
-        assert_eq!((view.node_clock_us(1_900), view.updated_us()), (5_950_000, 5_950_000));
-    }
-}
+#[path = "state_tests.rs"]
+mod tests;

@@ -3,29 +3,22 @@
 use crate::draw::zones::Zones;
 use crate::format::{nodes, span};
 use crate::live::model::lab_copy::round_trips;
-use crate::live::model::members::MemberRow;
+use crate::live::model::members::{MemberRow, zone};
 use crate::live::model::state::View;
-use crate::runs::band::median;
-use rumormill_api::MemberView;
+use crate::worker::batch::band::median;
+use rumormill_api::causes::is_browser_tab;
 use rumormill_core::sort::sort;
-
-/// The zone tag that is assumed until the connected node reports its configured one.
-const TAG: &str = "zone";
 
 /// Number of recent round trips to a zone from which the displayed median is computed.
 const TRIPS_MAX: usize = 15;
 
-pub fn zone<'a>(member: &'a MemberView, view: &View) -> &'a str {
-    member.tags.get(view.queries.zone_tag.as_deref().unwrap_or(TAG)).map_or("", String::as_str)
-}
-
 pub fn are_several(view: &View) -> bool {
-    let mut zones = view.members().map(|member| zone(member, view));
+    let mut zones = view.members().filter(|member| !is_browser_tab(member)).map(|member| zone(member, view));
     zones.next().is_some_and(|first| zones.any(|other| other != first))
 }
 
-fn names(view: &View) -> Vec<&str> {
-    let mut names: Vec<&str> = view.members().map(|member| zone(member, view)).collect();
+fn names(rows: &[MemberRow]) -> Vec<&str> {
+    let mut names: Vec<&str> = rows.iter().map(|row| row.zone.as_str()).collect();
     sort(&mut names);
     names.dedup();
     names
@@ -33,18 +26,20 @@ fn names(view: &View) -> Vec<&str> {
 
 /// Returns the zones of `rows`, for the graph.
 pub fn groups(view: &View, rows: &[MemberRow]) -> Zones {
-    let names = names(view);
+    let names = names(rows);
     let trips = view.node().map(|own| round_trips(view.events.messages(), own)).unwrap_or_default();
     let title = |name: &&str| {
-        let count = nodes(view.members().filter(|member| zone(member, view) == *name).count() as u32);
-        let there: Vec<_> = view.queryable().filter(|it| zone(it, view) == *name).map(|it| &it.id).collect();
+        let count = nodes(rows.iter().filter(|row| row.zone == *name).count() as u32);
+        let there: Vec<_> =
+            view.queryable().filter(|member| zone(member, view) == *name).map(|member| &member.id).collect();
         let trips = trips.iter().rev().filter(|(id, _)| there.binary_search(id).is_ok());
         let round_trip = median(&mut trips.take(TRIPS_MAX).map(|(_, us)| *us).collect::<Vec<_>>());
-        let name = if name.is_empty() { "no zone" } else { name };
-        [
-            format!("{name}, {count}"),
-            round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default(),
-        ]
+        let caption = match *name {
+            "" if names.len() == 1 => count,
+            "" => format!("no zone, {count}"),
+            name => format!("{name}, {count}"),
+        };
+        [caption, round_trip.map(|us| format!("round trip {}", span(us))).unwrap_or_default()]
     };
     let zones = rows.iter().map(|row| names.partition_point(|name| *name < row.zone.as_str()));
     Zones { titles: names.iter().map(title).collect(), of_nodes: zones.collect(), outliers: Vec::new() }
@@ -56,19 +51,22 @@ mod tests {
     use crate::live::fixtures::{id, member, own, snapshot, status};
     use crate::live::graph::input::tree_of_strategy;
     use crate::live::model::members::rows;
+    use rumormill_api::MemberView;
     use rumormill_core::{Cause, Event, Instant, MessageKind, Status, TraceEvent, TraceRecord};
 
     #[test]
     fn zone_round_trip_time_uses_only_alive_members() {
         let far =
-            |name, status| MemberView { tags: [(TAG.into(), "us".into())].into(), ..member(name, status) };
+            |name, status| MemberView { tags: [("zone".into(), "us".into())].into(), ..member(name, status) };
         let mut view = View::default();
         view.apply(
             snapshot(1, status("a", 1), vec![own("a"), far("b", Status::Down), far("c", Status::Alive)]),
             0,
         );
         for (name, took_us) in [("b", 900_000), ("c", 80_000)] {
-            let (number, bytes, cause) = (1, 3, Cause::Answer);
+            let number = 1;
+            let bytes = 3;
+            let cause = Cause::Answer;
             let events = [
                 (
                     0,

@@ -13,37 +13,42 @@ use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::{Confirm, Done};
 use crate::live::screen::{Screen, ScreenProps};
-use crate::ui::{Button, IconName, Tone, in_parts};
+use crate::ui::{Button, IconName, Tone, isolate_bidi};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
+use rumormill_core::store::RESERVED_PREFIX;
 use std::rc::Rc;
 use yew::prelude::*;
 
 /// Maximum number of set elements or conflicting values that get their own button.
 const PARTS_MAX: usize = 200;
 
-/// Renders the tab. It stays mounted while it is hidden, so that it keeps the search text and unsaved input.
+/// Renders the tab. It stays mounted while it is hidden, so that it keeps unsaved input.
 #[component]
 pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
-    let (view, is_shown) = (screen.view(), screen.link.tab == Tab::Keys);
-    let key = screen.link.key.as_deref().filter(|_| is_shown);
-    let is_hidden = key.is_some_and(|key| !screen.claims.covers(key));
+    let view = screen.view();
+    let is_shown = screen.link.tab == Tab::Keys;
+    let key = if is_shown { screen.link.key.as_deref() } else { None };
+    let is_reserved = key.is_some_and(|key| key.starts_with(RESERVED_PREFIX));
+    let is_hidden = is_reserved || key.is_some_and(|key| !screen.claims.covers(key));
     html! {
         <div class={classes!("live-keys", key.map(|_| "has-selection"))} hidden={!is_shown}>
-            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} />
+            <KeyList model={screen.model.clone()} revision={view.entries_revision} link={screen.link.clone()} on={screen.on.clone()} />
             <div class="live-key-detail">
                 if is_shown { { sample_offer(screen) } }
                 <section class="panel live-key" aria-label="Editor" data-testid="live-key-panel">
                     { heading(screen, key) }
                     { key.map(|key| view.entries_of(key).map(|entry| contents(screen, entry)).collect::<Html>()) }
-                    if is_hidden {
+                    if is_reserved {
+                        { note("This key is reserved for the nodes.") }
+                    } else if is_hidden {
                         { note("This key is outside the token’s scope.") }
                     } else if key.is_some_and(|key| view.entries_of(key).next().is_none()) {
                         { note("This key has no value.") }
                     }
-                    <Editor screen={Rc::clone(screen)} />
+                    <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
-                if let Some(key) = key.filter(|_| !is_hidden) {
+                if let Some(key) = key && !is_hidden {
                     <KeyVersions screen={Rc::clone(screen)} />
                     { replication(screen, key) }
                 }
@@ -63,18 +68,19 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
         .filter(|entry| entry.kind != Kind::Counter)
         .map(|entry| entry.value.0.get())
         .collect();
-    let (on, command) = (screen.on.clone(), Command::Delete { key: key.to_owned() });
+    let on = screen.on.clone();
+    let command = Command::Delete { key: key.to_owned() };
     let action = Callback::from(move |done: Done| {
         on.emit(Msg::Write((command.clone(), None)));
         done.emit(Ok(String::new()));
     });
     html! {
         <header class="live-heading">
-            <h2 class="mono" data-testid="live-key-title">{ in_parts(&shown_key(key)) }</h2>
+            <h2 class="mono" data-testid="live-key-title">{ isolate_bidi(&shown_key(key)) }</h2>
             <div class="buttons">
                 <a class="button" href={screen.link.to(Tab::Keys).href()} data-testid="live-new-key">{ if screen.can_write { "New key" } else { "Close" } }</a>
                 if screen.can_write && view.entries_of(key).next().is_some() {
-                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {key}?")} testid="live-delete" {guard} {action}>
+                    <Confirm key={key} label="Delete" icon={IconName::Trash} question={format!("Delete {}?", shown_key(key))} testid="live-delete" {guard} {action}>
                         <p>{ "The key is deleted on all nodes." }</p>
                     </Confirm>
                 }
@@ -92,7 +98,9 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
         html! { <Button {label} {testid} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
     };
     let part = |(at, value): (usize, &Json)| {
-        let (key, copy, testid) = (entry.key.clone(), value.clone(), format!("live-part-{at}"));
+        let key = entry.key.clone();
+        let copy = value.clone();
+        let testid = format!("live-part-{at}");
         let action = match is_conflict {
             true => button("Keep", testid, Command::Put { key, value: copy }),
             false => button("Remove", testid, Command::Remove { key, element: copy }),

@@ -22,8 +22,10 @@ pub(super) fn matrix(screen: &Screen) -> Html {
     let known: Set<&NodeId> =
         view.members.keys().chain(reports.iter().flat_map(|(_, report)| report.statuses.keys())).collect();
     let mut columns: Vec<&NodeId> = known.into_iter().collect();
+    columns.retain(|id| screen.closed_tabs.iter().all(|tab| tab.id != **id));
     let disputed = disputed(&reports, &columns);
-    let (summary, is_cut) = (summary(&reports, &disputed), columns.len() > SIZE_MAX);
+    let summary = summary(&reports, &disputed);
+    let is_cut = columns.len() > SIZE_MAX;
     // If not all members fit, show those that the others disagree about first, and then those that are not up.
     sort_by(&mut columns, |a, b| {
         let is_up = |id: &NodeId| view.members.get(id).is_some_and(|member| member.view.status.is_active());
@@ -45,7 +47,10 @@ pub(super) fn matrix(screen: &Screen) -> Html {
         }
     };
     let is_listed = |health: &Health| {
-        reports.iter().flat_map(|(_, it)| it.statuses.values()).any(|it| Health::of(*it, None) == *health)
+        reports
+            .iter()
+            .flat_map(|(_, report)| report.statuses.values())
+            .any(|status| Health::of(*status, None) == *health)
     };
     html! {
         <div class="live-matrix" tabindex="0" role="group" aria-label="Membership matrix">
@@ -97,7 +102,8 @@ mod tests {
 
     /// Summarises the reports of `a`, `b` and so on. Each is the status of `x`, and whether the query failed.
     fn summarise(reports: &[(Option<Status>, bool)]) -> String {
-        let (names, x) = (["a", "b", "c"].map(id), id("x"));
+        let names = ["a", "b", "c"].map(id);
+        let x = id("x");
         let report = |&(status, has_failed): &(Option<Status>, bool)| Report {
             statuses: status.map(|status| (x.clone(), status)).into_iter().collect(),
             error: has_failed.then(|| "timeout".to_owned()),

@@ -2,13 +2,16 @@
 
 use super::matrix::matrix;
 use crate::draw::views::ViewKind;
-use crate::lab::panel::view_options::views;
-use crate::live::graph::{canvas::Graph, input::tree_of_strategy};
+use crate::live::graph::{
+    canvas::Graph,
+    input::{MESH_MAX, tree_of_strategy},
+};
 use crate::live::model::link::Link;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::key_link;
 use crate::live::screen::Screen;
 use crate::ui::Button;
+use crate::ui::view_select;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -26,7 +29,7 @@ pub(in crate::live) fn topology(screen: &Rc<Screen>) -> Html {
         <section class="panel live-topology" aria-label="Topology" data-testid="live-topology">
             <header class="panel-head">
                 <p class="live-caption" data-testid="live-caption">{ caption(screen, kind) }</p>
-                { views("live-view", kind, has_tree, true, on_view) }
+                { view_select("live-view", kind, has_tree, true, on_view) }
                 <Button label="Open in the Lab" title="Simulate a copy of this cluster" testid="live-lab-copy" onclick={screen.send(|| Msg::OpenInLab)} />
             </header>
             if kind == ViewKind::Matrix { { matrix(screen) } } else { <Graph screen={Rc::clone(screen)} view={kind} /> }
@@ -41,9 +44,13 @@ fn caption(screen: &Screen, kind: ViewKind) -> Html {
         html! { <>{ " " }{ key_link(screen, &replicas.key) }{ format!(": {}. ", replicas.summary(&view)) }<a href={by_health.href()}>{ "Show health" }</a></> }
     });
     let text: Html = match (kind, &view.queries.propagation) {
+        (ViewKind::Ring, _) if screen.rows.len() > MESH_MAX => {
+            "Point at a node to see its connections.".into()
+        }
         (ViewKind::Ring, _) => {
-            let responding = view.queryable().filter(|it| {
-                it.is_self || view.queries.reports.get(&it.id).is_some_and(|it| it.error.is_none())
+            let responding = view.queryable().filter(|member| {
+                member.is_self
+                    || view.queries.reports.get(&member.id).is_some_and(|report| report.error.is_none())
             });
             format!(
                 "Open connections, as reported by {} of {} running nodes.",

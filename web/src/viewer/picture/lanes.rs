@@ -1,0 +1,178 @@
+//! Builds the input for [`crate::draw::sequence_diagram`] from a simulated cluster.
+
+use crate::draw::nodes::{State, WriteState};
+use crate::draw::sequence_diagram::{Diagram, Lane, Message, Phase};
+use crate::protocol::{Flight, Frame, Mark, Operation};
+use rumormill_core::Status;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Subject<'a> {
+    /// The nodes shown in the sequence diagram, from top to bottom. Each has a horizontal line, called a
+    /// lane.
+    pub lanes: &'a [u32],
+    /// The names of all nodes, shortened to fit as labels.
+    pub names: &'a [String],
+    /// For each node in `lanes`, the time at which it received the highlighted write.
+    pub learned: &'a [Option<u64>],
+    pub frame: &'a Frame,
+    /// The operations applied to the cluster, each with its simulated time.
+    pub operations: &'a [(u64, Operation)],
+    /// The simulated time at the diagram's right edge, in microseconds.
+    pub now_us: u64,
+    /// Each node's status in the selected node's member list, if the user has chosen to see those statuses
+    /// instead of the actual states.
+    pub beliefs: Option<&'a [Option<Status>]>,
+}
+
+/// The height reserved above the sequence diagram for its caption, in pixels.
+const TOP: f32 = 44.0;
+
+/// Builds the sequence diagram. The caller sets its size, time window and selection.
+pub fn diagram(subject: &Subject<'_>) -> Diagram {
+    let Subject { lanes, frame, now_us, .. } = *subject;
+    let place = |node: u32| lanes.iter().position(|lane| *lane == node);
+    let done = || subject.operations.iter().filter(|(at_us, _)| *at_us <= now_us);
+    let lives = |of: u32| -> Vec<(u64, Phase)> {
+        let turn = |(at_us, operation): &(u64, Operation)| match *operation {
+            Operation::Crash(node) if node == of => Some((*at_us, Phase::Down)),
+            Operation::Leave(node) if node == of => Some((*at_us, Phase::Left)),
+            Operation::Restart(node) | Operation::RestartWithData(node) if node == of => {
+                Some((*at_us, Phase::Up))
+            }
+            _ => None,
+        };
+        done().filter_map(turn).collect()
+    };
+    let lane = |(at, &node): (usize, &u32)| {
+        let believed = subject.beliefs.map(|beliefs| beliefs.get(node as usize).copied().flatten());
+        let learned_us = subject.learned.get(at).copied().flatten().filter(|at_us| *at_us <= now_us);
+        Lane {
+            name: subject.names.get(node as usize).cloned().unwrap_or_default(),
+            phases: phases(frame.marks.get(node as usize), believed, learned_us, &lives(node)),
+            end: believed.map(State::from),
+        }
+    };
+    let message = |flight: &Flight| {
+        Some(Message {
+            id: flight.id,
+            lanes: (place(flight.from.into())?, place(flight.to.into())?),
+            sent_us: Some(flight.sent_us),
+            came_us: Some(flight.sent_us + u64::from(flight.travels_us)),
+            is_payload: flight.payload,
+            is_lost: flight.lost,
+        })
+    };
+    let crash = |(at_us, operation): &(u64, Operation)| match operation {
+        Operation::Crash(node) => Some((place(*node)?, *at_us, State::Down, WriteState::Lacks)),
+        _ => None,
+    };
+    let border = |(at_us, operation): &(u64, Operation)| match operation {
+        Operation::Cut(_) => Some((*at_us, "partition".to_owned())),
+        Operation::Heal => Some((*at_us, "heal".to_owned())),
+        _ => None,
+    };
+    Diagram {
+        lanes: lanes.iter().enumerate().map(lane).collect(),
+        messages: frame.landed.iter().chain(&frame.flights).filter_map(message).collect(),
+        signs: done().filter_map(crash).collect(),
+        borders: done().filter_map(border).collect(),
+        unknown: Some((frame.landed_from_us, "messages not retained")).filter(|(until_us, _)| *until_us > 0),
+        now_us,
+        top: TOP,
+        ..Diagram::default()
+    }
+}
+
+/// Returns the times at which a node's line in the sequence diagram changes appearance, derived from the
+/// node's crashes and restarts. The whole line shows only the current state in two cases: if `believed` gives
+/// the node's status in another node's member list, or if the time at which the node stopped was not
+/// recorded.
+fn phases(
+    mark: Option<&Mark>,
+    believed: Option<Option<Status>>,
+    learned_us: Option<u64>,
+    lives: &[(u64, Phase)],
+) -> Vec<(u64, Phase)> {
+    let (is_up, lives) = match believed {
+        Some(status) => (status.is_some_and(Status::is_active), &[][..]),
+        None => (mark.is_some_and(|mark| mark.state.is_up()), lives),
+    };
+    if !is_up && lives.last().is_none_or(|(_, phase)| *phase == Phase::Up) {
+        return vec![(0, Phase::Down)];
+    }
+    let mut phases = [&[(0, Phase::Up)], lives].concat();
+    if let Some(learned_us) = learned_us {
+        let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
+        phases.insert(after, (learned_us, Phase::Fresh));
+        // The node still has the highlighted write, so any restart since it received the write must have kept
+        // its data. Mark the periods after those restarts as having the write too.
+        phases[after..]
+            .iter_mut()
+            .filter(|(_, phase)| *phase == Phase::Up)
+            .for_each(|(_, phase)| *phase = Phase::Fresh);
+    }
+    phases
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::NodeState;
+
+    const UP: Mark = Mark { state: NodeState::Alive, write: WriteState::Lacks };
+
+    fn frame() -> Frame {
+        let flight = |from, to| Flight {
+            from,
+            to,
+            sent_us: 200_000,
+            travels_us: 100_000,
+            payload: true,
+            lost: false,
+            id: to.into(),
+        };
+        Frame { marks: vec![UP; 6], landed: vec![flight(0, 5), flight(0, 3)], ..Frame::default() }
+    }
+
+    fn of<'a>(frame: &'a Frame, beliefs: Option<&'a [Option<Status>]>) -> Diagram {
+        diagram(&Subject {
+            lanes: &[0, 1, 5],
+            names: &[],
+            learned: &[Some(500_000), None, Some(2_000_000)],
+            frame,
+            operations: &[
+                (100, Operation::Crash(5)),
+                (200, Operation::Heal),
+                (300, Operation::Restart(5)),
+                (2_000_000, Operation::Heal),
+            ],
+            now_us: 1_000_000,
+            beliefs,
+        })
+    }
+
+    #[test]
+    fn diagram_contains_only_events_of_its_lanes() {
+        let diagram = of(&frame(), None);
+        assert_eq!(diagram.messages.len(), 1, "node 3 has no lane");
+        assert_eq!((diagram.messages[0].lanes, diagram.messages[0].came_us), ((0, 2), Some(300_000)));
+        assert_eq!(diagram.lanes[0].phases, [(0, Phase::Up), (500_000, Phase::Fresh)]);
+        let outage = [(0, Phase::Up), (100, Phase::Down), (300, Phase::Up)];
+        assert_eq!(diagram.lanes[2].phases, outage, "the write is in the future");
+        assert_eq!(diagram.unknown, None);
+        assert_eq!(
+            of(&Frame { landed_from_us: 7, ..frame() }, None).unknown,
+            Some((7, "messages not retained"))
+        );
+        assert_eq!((diagram.signs.len(), diagram.borders.len()), (1, 1));
+    }
+
+    #[test]
+    fn lanes_show_membership_view() {
+        let beliefs = [Some(Status::Alive), Some(Status::Suspect), None, None, None, Some(Status::Down)];
+        let diagram = of(&frame(), Some(&beliefs));
+        let ends: Vec<_> = diagram.lanes.iter().map(|lane| lane.end).collect();
+        assert_eq!(ends, [Some(State::Alive), Some(State::Suspect), Some(State::Down)]);
+        assert_eq!(diagram.lanes[2].phases, [(0, Phase::Down)], "the node is marked down");
+    }
+}

@@ -1,0 +1,202 @@
+//! Predicts the fraction of nodes that have a write over time for each gossip strategy, and states the
+//! formula and assumptions. The formulas come from the simulator's `theory` module. The points of the curve
+//! are expected values under the same models.
+
+use crate::browser::math::pow;
+use crate::format::{counted, group};
+use rumormill_core::broadcast::senders;
+use rumormill_core::{Mode, Strategy, Tuning};
+use rumormill_sim::{Network, theory};
+
+/// The predicted propagation of a write.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TheoryLine {
+    /// Microseconds since the write, and the fraction of nodes that have it.
+    pub points: Vec<(u64, f32)>,
+    /// A short summary of the prediction.
+    pub summary: String,
+    /// A sentence for the user that gives the prediction's formula and its source.
+    pub formula: &'static str,
+    /// The assumptions of the prediction that the simulated cluster may not meet.
+    pub caveats: Vec<&'static str>,
+}
+
+/// Maximum number of gossip rounds in a predicted curve. Longer curves are truncated.
+const STEPS_MAX: u32 = 400;
+
+/// Predicts how a write spreads among `nodes` running nodes. Returns `None` if no formula covers the gossip
+/// settings.
+pub fn line(nodes: u32, tuning: &Tuning, network: &Network, is_cut: bool) -> Option<TheoryLine> {
+    if nodes < 2 {
+        return None;
+    }
+    let mut caveats = Vec::new();
+    if network.loss_ppm > 0 {
+        caveats.push("Assumes no packet loss.");
+    }
+    if is_cut {
+        caveats.push("Assumes no partition.");
+    }
+    match tuning.strategy {
+        Strategy::Hybrid => Some(ranges(nodes, tuning, network, caveats)),
+        Strategy::Tree => tree(nodes, tuning, network, caveats),
+        Strategy::Random => random(nodes, tuning, caveats),
+        // Plumtree builds its broadcast tree from the order in which messages happen to arrive, so no formula
+        // gives the tree's depth.
+        Strategy::Plumtree => None,
+    }
+}
+
+/// Predicts range-based broadcast, in which each member receives the write once, from the parent given by
+/// [`senders`].
+fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'static str>) -> TheoryLine {
+    let mut hops = vec![0_u32; nodes as usize];
+    for (distance, sender) in senders(nodes, tuning.links_max).into_iter().enumerate().skip(1) {
+        hops[distance] = hops[sender as usize] + 1;
+    }
+    let most = hops.iter().copied().max().unwrap_or(0);
+    let reached = |hop: u32| hops.iter().filter(|hops| **hops <= hop).count() as f32 / nodes as f32;
+    let latency_us = network.latency.median().as_micros();
+    caveats.push(OF_EACH_HOP);
+    TheoryLine {
+        points: (0..=most).map(|hop| (u64::from(hop) * latency_us, reached(hop))).collect(),
+        summary: format!(
+            "Hybrid: {}, {} payload messages",
+            counted(most as usize, "hop", "hops"),
+            group(u64::from(nodes) - 1)
+        ),
+        formula: "Each message assigns its receiver a range of nodes to forward to. Each of n nodes receives \
+            the write once, within ⌈log₁₀ n⌉ hops.",
+        caveats,
+    }
+}
+
+/// The caveat shown for predictions that multiply a hop count by the latency.
+const OF_EACH_HOP: &str = "Assumes the median latency on every hop, established links, and one zone.";
+
+fn tree(
+    nodes: u32,
+    tuning: &Tuning,
+    network: &Network,
+    mut caveats: Vec<&'static str>,
+) -> Option<TheoryLine> {
+    let hops = theory::tree_hops(nodes, tuning.arity)?;
+    let latency_us = network.latency.median().as_micros();
+    let mut points = vec![(0, 1.0 / nodes as f32)];
+    let mut reached = 1u64;
+    let mut row = 1u64;
+    for hop in 1..=hops {
+        row = row.saturating_mul(u64::from(tuning.arity));
+        reached = reached.saturating_add(row).min(u64::from(nodes));
+        points.push((u64::from(hop) * latency_us, reached as f32 / nodes as f32));
+    }
+    caveats.push(OF_EACH_HOP);
+    Some(TheoryLine {
+        points,
+        summary: format!(
+            "Tree: {}, ≤ {} payload messages",
+            counted(hops as usize, "hop", "hops"),
+            group(theory::tree_messages(nodes, tuning.arity))
+        ),
+        formula: "Each node forwards to its k children, so a write reaches n nodes within ⌈log n / log k⌉ hops.",
+        caveats,
+    })
+}
+
+fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option<TheoryLine> {
+    let rounds = theory::rounds(tuning.mode, nodes)?;
+    if tuning.fanout == 0 {
+        return None;
+    }
+    if tuning.fanout != 1 {
+        caveats.push("The formula assumes a fanout of 1; the curve uses the configured fanout.");
+    }
+    let n = f64::from(nodes);
+    let fanout = f64::from(tuning.fanout);
+    let mut informed = 1.0 / n;
+    let mut points = vec![(0, informed as f32)];
+    for round in 1..=STEPS_MAX {
+        // A node still lacks the write after this round only if no peer pushes the write to it. If pull is
+        // enabled, all the peers that the node contacts must also lack the write.
+        let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
+        let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
+        informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;
+        points.push((u64::from(round) * tuning.interval_us.as_micros(), informed as f32));
+        if (1.0 - informed) * n < 0.5 {
+            break;
+        }
+    }
+    let formula = match tuning.mode {
+        Mode::Push => {
+            "Push: log₂ n + ln n rounds (Pittel 1987). The curve is the expected coverage after each round."
+        }
+        _ => {
+            "Push-pull: log₃ n + ln ln n rounds, up to a constant (Karp et al. 2000). The curve is \
+             the expected coverage after each round."
+        }
+    };
+    Some(TheoryLine {
+        points,
+        summary: format!("{}: about {rounds:.1} rounds", title(tuning.mode)),
+        formula,
+        caveats,
+    })
+}
+
+fn title(mode: Mode) -> &'static str {
+    match mode {
+        Mode::Push => "Push",
+        Mode::Pull => "Pull",
+        Mode::PushPull => "Push-pull",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(nodes: u32, tuning: Tuning) -> Option<TheoryLine> {
+        line(nodes, &tuning, &Network::default(), false)
+    }
+
+    #[test]
+    fn push_curve_matches_formula() {
+        let tuning = Tuning { strategy: Strategy::Random, mode: Mode::Push, ..Tuning::default() };
+        for nodes in [10, 100, 1_000] {
+            let line = of(nodes, tuning).expect("there is a formula");
+            let rounds = line.points.len() as f64 - 1.0;
+            let formula = theory::push_rounds(nodes);
+            assert!((rounds - formula).abs() < 3.0, "{nodes}: {rounds} rounds, {formula}");
+            assert!(line.points.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1));
+        }
+    }
+
+    #[test]
+    fn push_pull_and_larger_fanout_are_faster() {
+        let rounds = |mode, fanout| {
+            let tuning = Tuning { strategy: Strategy::Random, mode, fanout, ..Tuning::default() };
+            of(500, tuning).expect("there is a formula").points.len()
+        };
+        assert!(rounds(Mode::PushPull, 1) < rounds(Mode::Push, 1));
+        assert!(rounds(Mode::Push, 3) < rounds(Mode::Push, 1));
+    }
+
+    #[test]
+    fn tree_reaches_all_nodes_in_expected_hops() {
+        let line = of(100, Tuning { strategy: Strategy::Tree, ..Tuning::default() }).expect("arity 2");
+        assert_eq!(line.points.len(), 8);
+        assert_eq!(line.points[7].1, 1.0);
+        assert!(line.summary.contains("198"), "{}", line.summary);
+    }
+
+    #[test]
+    fn no_curve_without_formula() {
+        let random = Tuning { strategy: Strategy::Random, ..Tuning::default() };
+        assert_eq!(of(1, random), None);
+        assert_eq!(of(9, Tuning { mode: Mode::Pull, ..random }), None);
+        assert_eq!(of(9, Tuning { fanout: 0, ..random }), None);
+        assert_eq!(of(9, Tuning { strategy: Strategy::Tree, arity: 1, ..random }), None);
+        let lossy = Network { loss_ppm: 1, ..Network::default() };
+        assert_eq!(line(9, &random, &lossy, true).expect("the line is drawn").caveats.len(), 2);
+    }
+}
