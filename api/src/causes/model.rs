@@ -10,7 +10,7 @@ pub const NODE_LOST: &str = "gone with its node";
 
 /// Returns `true` if a member is a browser tab. Closing a tab is routine, so its absence is not a failure.
 pub fn is_browser_tab(member: &MemberView) -> bool {
-    member.address.is_none() && !member.is_self
+    member.address.is_none() && !member.is_self && !member.is_outbound_only()
 }
 
 /// Removes the timestamp that a health check puts before its output.

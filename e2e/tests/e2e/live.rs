@@ -11,6 +11,7 @@ mod lab_model;
 mod member;
 mod mock_node;
 mod navigation;
+mod outbound_only;
 mod page;
 mod partition;
 mod propagation;

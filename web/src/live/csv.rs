@@ -41,6 +41,8 @@ mod tests {
         let row = MemberRow {
             id: NodeId::new("n1").unwrap(),
             is_browser_tab: false,
+            is_outbound_only: false,
+            hubs: Vec::new(),
             is_self: false,
             health: Health::Alive,
             address: Some("ws://n1/a,\"b\"".to_owned()),

@@ -1,7 +1,7 @@
 //! Operations on a simulated cluster, their mapping to simulator actions, and partition groups.
 
 use rumormill_core::{Duration, Tuning};
-use rumormill_sim::{Act, Latency, Network};
+use rumormill_sim::{Act, Condition, Latency, Network};
 use serde::{Deserialize, Serialize};
 
 /// A write, fault or settings change that the user or a script applies to the simulated cluster. Append new
@@ -102,6 +102,18 @@ pub enum Operation {
         /// right.
         degrees: i16,
     },
+    /// Puts a node behind its own NAT router, so that no other node can dial it.
+    Nat(u32),
+    /// Lets all nodes dial a node again.
+    RemoveNat(u32),
+    /// Restarts a node with its data as an outbound-only node.
+    OutboundOnly(u32),
+}
+
+/// An operation in the simulator's terms.
+pub(crate) enum SimInput {
+    Act(Act),
+    Condition(Condition),
 }
 
 /// The latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
@@ -114,11 +126,14 @@ pub fn even_zones(count: u32, nodes: u32) -> Operation {
     Operation::Zones { sizes: sizes.filter(|size| *size > 0).collect(), latency_us: BETWEEN_US }
 }
 
-/// Converts an operation to a simulator action. `groups` gives, for each node, its side of the network
+/// Converts an operation to a simulator input. `groups` gives, for each node, its side of the network
 /// partition after the operation.
-pub(crate) fn to_sim_action(operation: &Operation, groups: &[u8]) -> Act {
+pub(crate) fn to_sim_input(operation: &Operation, groups: &[u8]) -> SimInput {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
-    match operation {
+    let act = match operation {
+        Operation::Nat(node) => return SimInput::Condition(Condition::Nat { nodes: vec![*node] }),
+        Operation::RemoveNat(node) => return SimInput::Condition(Condition::Public { node: *node }),
+        Operation::OutboundOnly(node) => return SimInput::Condition(Condition::OutboundOnly { node: *node }),
         Operation::Write { node, key, value } => {
             Act::Set { node: *node, key: key.clone(), value: json(value) }
         }
@@ -154,7 +169,8 @@ pub(crate) fn to_sim_action(operation: &Operation, groups: &[u8]) -> Act {
         Operation::Heal => Act::Heal,
         Operation::Tune(tuning) => Act::Tune(*tuning),
         Operation::Network(network) => Act::Network(*network),
-    }
+    };
+    SimInput::Act(act)
 }
 
 /// Returns a short label for `operation`, such as "crash n07". It labels the operation in the chart, and
@@ -184,6 +200,9 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
         Operation::Drop(_) => "drop".to_owned(),
         Operation::Zones { .. } => "zones".to_owned(),
         Operation::Move { node, .. } => of("move", *node),
+        Operation::Nat(node) => of("NAT", *node),
+        Operation::RemoveNat(node) => of("no NAT", *node),
+        Operation::OutboundOnly(node) => of("outbound-only", *node),
         Operation::Heal => "heal".to_owned(),
         Operation::Tune(_) => "settings".to_owned(),
         Operation::Network(_) => "network".to_owned(),
@@ -194,7 +213,7 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
 pub fn is_fault(operation: &Operation) -> bool {
     match operation {
         Operation::Crash(_) | Operation::Leave(_) | Operation::Pause(_) | Operation::Drop(_) => true,
-        Operation::Cut(_) | Operation::CutOneWay { .. } | Operation::Skew { .. } => true,
+        Operation::Cut(_) | Operation::CutOneWay { .. } | Operation::Skew { .. } | Operation::Nat(_) => true,
         Operation::DelayLink { latency_us, .. } => latency_us.is_some(),
         Operation::Slow { delay_us, .. } => *delay_us > 0,
         _ => false,

@@ -78,6 +78,8 @@ pub struct NodeFaults {
     pub cut_from: NameList,
     /// Peers for which the latency to and from this node has been overridden.
     pub delayed: NameList,
+    pub is_behind_nat: bool,
+    pub is_outbound_only: bool,
 }
 
 /// A list of node names that is truncated for display, with the number of names omitted.
@@ -126,7 +128,10 @@ impl NodeFaults {
         let cut: Vec<String> = to.into_iter().chain(from).collect();
         let cut = (!cut.is_empty()).then(|| ("Blocked paths", cut.join("; ")));
         let delayed = self.delayed.words().map(|names| ("Slow paths", format!("to and from {names}")));
-        late.into_iter().chain(ahead.map(|words| ("Clock skew", words))).chain(cut).chain(delayed).collect()
+        let skew = ahead.map(|words| ("Clock skew", words));
+        let nat = self.is_behind_nat.then(|| ("Network", "behind NAT".to_owned()));
+        let mode = self.is_outbound_only.then(|| ("Mode", "outbound-only".to_owned()));
+        [late, skew, cut, delayed, nat, mode].into_iter().flatten().collect()
     }
 }
 
@@ -169,6 +174,7 @@ mod tests {
             cut_to: names(2),
             cut_from: names(1),
             delayed: names(10),
+            ..NodeFaults::default()
         };
         let words: Vec<String> =
             trouble.facts().into_iter().map(|(name, value)| format!("{name} {value}")).collect();

@@ -129,6 +129,27 @@ pub const FAULTS: &[Fault] = &[
         Effect::Node(|node| vec![Operation::Move { node, away_us: 0, degrees: 0 }]),
     ),
     fault(
+        "node-nat",
+        "Add NAT",
+        "n",
+        "Prevent other nodes from dialling the node",
+        Effect::Node(|node| vec![Operation::Nat(node)]),
+    ),
+    fault(
+        "node-remove-nat",
+        "Remove NAT",
+        "N",
+        "Let other nodes dial the node again",
+        Effect::Node(|node| vec![Operation::RemoveNat(node)]),
+    ),
+    fault(
+        "node-outbound-only",
+        "Outbound-only",
+        "b",
+        "Restart the node so that it replicates through two hubs",
+        Effect::Node(|node| vec![Operation::OutboundOnly(node)]),
+    ),
+    fault(
         "cut-one-way",
         "Block one way",
         "o",

@@ -43,6 +43,7 @@ fn build_presets() -> Vec<Preset> {
         suspicion(),
         slow(),
         ocean(),
+        nat(),
         mass_restart(),
         thousand(),
     ]
@@ -94,6 +95,9 @@ fn node_of(operation: &Operation) -> Option<u32> {
         | Operation::RestartWithData(node)
         | Operation::Leave(node)
         | Operation::Pause(node)
+        | Operation::Nat(node)
+        | Operation::RemoveNat(node)
+        | Operation::OutboundOnly(node)
         | Operation::Resume(node) => Some(*node),
         Operation::CutOneWay { from: a, to: b } | Operation::DelayLink { a, b, .. } => Some(*a.max(b)),
         Operation::Cut(_)
@@ -281,6 +285,26 @@ fn slow() -> Preset {
             "n01 has a processing delay of 800 ms, so its half of the tree lags. Leaves also forward \
              to nodes higher up, so that half receives the write from below, as “Propagation tree” \
              shows. n01 receives it last.",
+        )
+    }
+}
+
+fn nat() -> Preset {
+    let sites = 2..12;
+    let mut script: Vec<_> = sites.clone().map(|node| (100_000, Operation::Nat(node))).collect();
+    script.push(write(1_000, 5, "color", "red"));
+    script.extend(sites.map(|node| (8_000_000, Operation::OutboundOnly(node))));
+    script.push(write(12_000, 5, "color", "green"));
+    Preset {
+        setup: steady(Strategy::Hybrid, "12"),
+        script,
+        speed: REAL_TIME,
+        ..preset(
+            "nat",
+            "Nodes behind NAT",
+            "Only n00 and n01 can be dialled, so the write at 1 s spreads slowly. At 8 s the other nodes \
+             restart as outbound-only nodes, and keep links to those two hubs. The write at 12 s then \
+             reaches all nodes in two hops.",
         )
     }
 }

@@ -296,6 +296,31 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
 }
 
 #[test]
+fn nat_preset_delays_a_write_until_the_nodes_are_outbound_only() {
+    let mut pair = Pair::new();
+    pair.dispatch(Action::Preset("nat".into()));
+    let status = |sim: &Simulation| sim.viewer.cluster_status().words(&sim.viewer.latest.spread);
+    pair.play_to(2_000_000);
+    assert!(!status(&pair.sim).contains("12 of 12"), "{}", status(&pair.sim));
+    pair.play_to(12_050_000);
+    assert!(status(&pair.sim).contains(" 1 of 12"), "{}", status(&pair.sim));
+    pair.play_to(12_250_000);
+    assert_eq!(status(&pair.sim), "Converged, 12 of 12");
+}
+
+#[test]
+fn inspector_shows_nat_and_outbound_only_mode() {
+    let mut pair = Pair::new();
+    pair.dispatch(ViewAction::Select(Some(3)));
+    let faults = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").trouble.facts();
+    pair.fault("n");
+    assert_eq!(faults(&pair.sim), [("Network", "behind NAT".to_owned())]);
+    pair.fault("N");
+    pair.fault("b");
+    assert_eq!(faults(&pair.sim), [("Mode", "outbound-only".to_owned())]);
+}
+
+#[test]
 fn url_preserves_view_state() {
     let mut pair = Pair::new();
     pair.play(5);

@@ -74,7 +74,8 @@ fn connections(view: &View, rows: &[MemberRow]) -> Vec<(u32, u32)> {
         (0..).zip(rows).filter(|(_, row)| row.is_linked).filter_map(|(at, _)| Some((own?, at))).collect();
     for (at, row) in (0..).zip(rows).filter(|(_, row)| !row.is_self) {
         let report = view.queries.reports.get(&row.id).filter(|report| report.error.is_none());
-        let peers = report.iter().flat_map(|report| &report.peers).filter_map(|peer| index(rows, peer));
+        let reported = report.iter().flat_map(|report| &report.peers);
+        let peers = reported.chain(&row.hubs).filter_map(|peer| index(rows, peer));
         pairs.extend(peers.filter(|peer| Some(*peer) != own).map(|peer| (at, peer)));
     }
     pairs.retain(|(a, b)| a != b && [a, b].iter().all(|at| rows[**at as usize].health.is_up()));

@@ -1,6 +1,7 @@
 //! Labels for node names, tags, value kinds and severities.
 
 pub use rumormill_api::causes::Severity;
+use rumormill_core::membership::OUTBOUND_ONLY_TAG;
 use rumormill_core::{Kind, NodeId, Tags};
 
 /// Shortens a long node name. The middle is elided, because long names usually differ at the end.
@@ -12,7 +13,8 @@ pub fn short(id: &NodeId) -> String {
 
 /// Formats the tags of a node or an instance as `name=value` pairs.
 pub fn tags(tags: &Tags) -> Vec<String> {
-    tags.iter().map(|(name, value)| format!("{name}={value}")).collect()
+    let user_tags = tags.iter().filter(|(name, _)| *name != OUTBOUND_ONLY_TAG);
+    user_tags.map(|(name, value)| format!("{name}={value}")).collect()
 }
 
 pub fn kind(kind: Kind) -> &'static str {

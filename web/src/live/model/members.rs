@@ -120,6 +120,9 @@ pub struct MemberRow {
     /// Whether this member is the connected node.
     pub is_self: bool,
     pub is_browser_tab: bool,
+    pub is_outbound_only: bool,
+    /// The members to which a running outbound-only member keeps links.
+    pub hubs: Vec<NodeId>,
     pub health: Health,
     pub address: Option<String>,
     /// The member's SWIM incarnation number.
@@ -171,10 +174,21 @@ impl MemberRow {
     pub fn host(&self) -> &str {
         let address = self.address.as_deref().unwrap_or(if self.is_browser_tab {
             "browser node"
+        } else if self.is_outbound_only {
+            "outbound-only"
         } else {
             "no address"
         });
         address.strip_prefix("ws://").unwrap_or(address).trim_end_matches("/gossip")
+    }
+
+    /// Returns the member's host, followed by its hubs if it has any.
+    pub fn host_and_hubs(&self) -> String {
+        if self.hubs.is_empty() {
+            return self.host().to_owned();
+        }
+        let hubs: Vec<&str> = self.hubs.iter().map(NodeId::as_str).collect();
+        format!("{} via {}", self.host(), hubs.join(", "))
     }
 }
 
@@ -209,10 +223,16 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         writes: store.version,
         hash: &store.hash,
     });
+    let mut hubs = Vec::new();
+    if health.is_up() {
+        hubs.extend(seen.hubs().into_iter().filter_map(|name| NodeId::new(name).ok()));
+    }
     MemberRow {
         id: seen.id.clone(),
         is_self: seen.is_self,
         is_browser_tab: is_browser_tab(seen),
+        is_outbound_only: seen.is_outbound_only(),
+        hubs,
         health,
         address: seen.address.clone(),
         incarnation: seen.incarnation.0,

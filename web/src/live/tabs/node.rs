@@ -115,7 +115,7 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
     let capacity = details.and_then(|details| details.capacity.as_ref());
     let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let facts = [
-        ("Address", Some(row.host().to_owned())),
+        ("Address", Some(row.host_and_hubs())),
         ("Version", text(&row.version)),
         ("Uptime", row.uptime_ms.map(age)),
         ("Zone", text(&row.zone)),

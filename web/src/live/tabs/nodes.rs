@@ -54,7 +54,7 @@ const COLUMNS: [Column; 9] = [
     ),
     ("Zone", |a, b| natural_order(&a.zone, &b.zone), |_, row| or_dash(&row.zone)),
     ("Tags", |a, b| a.tags.cmp(&b.tags), tags),
-    ("Address", |a, b| natural_order(a.host(), b.host()), |_, row| row.host().into()),
+    ("Address", |a, b| natural_order(a.host(), b.host()), |_, row| row.host_and_hubs().into()),
 ];
 
 /// The index of the column by which the table is sorted initially.

@@ -276,7 +276,7 @@ impl Recording {
             ahead_us: now.ahead_us,
             cut_to: NameList::of(self.cluster.cut_from(node).map(name)),
             cut_from: NameList::of(self.cluster.cut_to(node).map(name)),
-            delayed: NameList::default(),
+            ..NodeFaults::default()
         }
     }
 

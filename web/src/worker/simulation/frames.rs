@@ -189,6 +189,8 @@ fn node_faults(sim: &Sim, view: &NodeView<'_>) -> NodeFaults {
             sim.cut_ways().filter(|(_, to)| *to == view.index).map(|(from, _)| name(from)),
         ),
         delayed: NameList::of(sim.delayed_links().filter_map(other).map(name)),
+        is_behind_nat: sim.is_behind_nat(view.index),
+        is_outbound_only: sim.is_outbound_only(view.index),
     }
 }
 

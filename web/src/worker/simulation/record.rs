@@ -9,7 +9,7 @@ use crate::worker::simulation::frames;
 use crate::worker::simulation::run::Run;
 use crate::worker::simulation::timeline::Timeline;
 use rumormill_core::{Duration, Instant};
-use rumormill_sim::Scenario;
+use rumormill_sim::{ExtendedScenario, Scenario};
 
 /// Maximum number of trace records in an export. A longer trace keeps its last records and states how many
 /// were omitted.
@@ -21,8 +21,8 @@ const BATCH: u32 = 100_000;
 /// Collects the current simulation's operations, node table and scenario file for export.
 pub(super) fn record(timeline: &Timeline) -> Record {
     let run = &timeline.run;
-    let mut scenario = run.sim.recorded();
-    scenario.until_us = Duration::from_micros(run.now_us());
+    let mut scenario = run.sim.recorded_extended();
+    scenario.base.until_us = Duration::from_micros(run.now_us());
     Record {
         now_us: run.now_us(),
         log: timeline.log(),
@@ -32,7 +32,7 @@ pub(super) fn record(timeline: &Timeline) -> Record {
 }
 
 /// Formats a scenario as YAML with one line per field and action. Values are JSON, which is valid YAML.
-fn yaml(scenario: &Scenario) -> String {
+fn yaml(scenario: &ExtendedScenario) -> String {
     let serde_json::Value::Object(parts) =
         serde_json::to_value(scenario).expect("scenarios are serialisable")
     else {
@@ -105,6 +105,8 @@ mod tests {
         let scenario = preset.setup.scenario().expect("presets are valid");
         let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("the run starts");
         timeline.advance(3_000_000, u32::MAX, || false);
+        timeline.apply(Operation::Nat(7));
+        timeline.apply(Operation::OutboundOnly(8));
         timeline.apply(Operation::Crash(5));
         timeline.apply(Operation::Crash(5));
         timeline.apply(Operation::Cut(vec![0, 1]));
@@ -119,7 +121,7 @@ mod tests {
         let records: Vec<TraceRecord> = lines.map(|line| serde_json::from_str(line).expect(line)).collect();
         assert!(records.len() > 1_000);
 
-        let mut sim = Sim::new(run_of(&kept.scenario)).expect("a valid scenario");
+        let mut sim = Sim::extended(run_of(&kept.scenario)).expect("a valid scenario");
         sim.run_to_end();
         assert_eq!(sim.trace_hash(), replayed.hash);
         assert_eq!(sim.now(), Instant::from_micros(kept.now_us));
@@ -167,18 +169,20 @@ mod tests {
     }
 
     /// Parses the output of [`yaml`]. The tests of the `rumormill` binary cover the real scenario parser.
-    fn run_of(text: &str) -> Scenario {
+    fn run_of(text: &str) -> ExtendedScenario {
         let mut json = serde_json::Map::new();
-        let mut acts = Vec::new();
+        let mut list = "";
         for line in text.lines() {
             if let Some(item) = line.strip_prefix("  - ") {
-                acts.push(serde_json::from_str::<serde_json::Value>(item).expect(item));
-            } else if line != "acts:" {
+                json[list].as_array_mut().expect(line).push(serde_json::from_str(item).expect(item));
+            } else if let Some(name) = line.strip_suffix(':') {
+                list = name;
+                json.insert(name.to_owned(), serde_json::json!([]));
+            } else {
                 let (name, part) = line.split_once(": ").expect(line);
                 json.insert(name.to_owned(), serde_json::from_str(part).expect(part));
             }
         }
-        json.insert("acts".to_owned(), acts.into());
         serde_json::from_value(json.into()).expect("a valid scenario")
     }
 }

@@ -1,6 +1,6 @@
 //! The state of a simulation at one point in time. The `timeline` module handles its history and seeking.
 
-use crate::protocol::operation::{split, to_sim_action};
+use crate::protocol::operation::{SimInput, split, to_sim_input};
 use crate::protocol::{Operation, Sample, WRITES_MAX};
 use crate::worker::simulation::missing_write::LossLog;
 use rumormill_core::Instant;
@@ -105,7 +105,12 @@ impl Run {
             Operation::Heal => Vec::new(),
             _ => self.groups.clone(),
         };
-        self.sim.apply(to_sim_action(operation, &groups)).map_err(|error| error.to_string())?;
+        match to_sim_input(operation, &groups) {
+            SimInput::Act(act) => self.sim.apply(act).map_err(|error| error.to_string())?,
+            SimInput::Condition(condition) => {
+                self.sim.apply_condition(condition).map_err(|error| error.to_string())?
+            }
+        }
         self.groups = groups;
         match *operation {
             Operation::Leave(node) => self.left[node as usize] = true,
