@@ -127,16 +127,21 @@ impl Throttle {
         self.changed_at = now;
     }
 
-    /// Returns `true` if the member list has not changed for a full interval.
+    /// Returns `true` if the member list has not changed for a full interval, in addition to the time for which
+    /// overloaded nodes batch changes.
     pub(crate) fn is_quiet(&self, pace: Pace, now: Instant) -> bool {
-        now.since(self.changed_at) >= pace.interval
+        now.since(self.changed_at) >= pace.interval + pace.overload * DELAYS_PER_BATCH
     }
 
     /// Records the cluster size at the start of a round.
     pub(crate) fn on_round(&mut self, pace: Pace) {
+        // A busy seed admits nodes slowly, so any growth prolongs the formation.
+        let is_still_forming = self.is_ramping_up && pace.members > self.known;
         self.forming_rounds = self.forming_rounds.saturating_sub(1);
         // The first call reports the members that were known from the start.
-        if self.known > 0 && self.is_growing(pace) && (pace.is_large() || !pace.overload.is_zero()) {
+        let is_burst =
+            self.known > 0 && self.is_growing(pace) && (pace.is_large() || !pace.overload.is_zero());
+        if is_burst || is_still_forming {
             self.forming_rounds = FORMING_ROUNDS;
             self.is_ramping_up = true;
         }

@@ -10,7 +10,7 @@ use crate::membership::member::{ACCUSERS_MAX, Member, Status};
 use crate::membership::{CONFIRMERS, TRY_EVERY};
 use crate::state::State;
 use crate::sync::PendingSummary;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::transport::links::Target;
 use crate::wire::Cause;
 use crate::wire::Message;
@@ -53,6 +53,13 @@ impl<S: State> Engine<S> {
                 }
             }
         }
+    }
+
+    /// Records that a timer fired `late`.
+    pub(super) fn record_timer_delay(&mut self, late: Duration, now: Instant) {
+        let members = self.membership.list().prober_count();
+        self.membership.detector.load.on_timer(late, members, self.config.tuning.probe_us);
+        self.membership.detector.on_late(late, &self.config.tuning, now);
     }
 
     /// Returns the cluster size that determines the suspicion timeout.

@@ -31,7 +31,7 @@ impl<S: State> Engine<S> {
             self.timed_out_at = now;
             self.waking_until = now + WAKING;
             // The suspension must not count towards the peers' response times.
-            self.membership.detector.on_late(late, &self.config.tuning, now);
+            self.record_timer_delay(late, now);
         }
         match input {
             Input::LinkUp { link, codec } => self.on_link_up(link, codec, now),
@@ -90,7 +90,7 @@ impl<S: State> Engine<S> {
                 }
             }
             Lifecycle::Running => {
-                self.membership.detector.on_late(late, &self.config.tuning, now);
+                self.record_timer_delay(late, now);
                 self.detect(now);
                 self.check_uplinks(now);
                 self.check_outbound_only_members(now);

@@ -339,7 +339,6 @@ impl Detector {
     /// A long delay means that the process was paused or its machine is overloaded, so the delay is not
     /// counted against other members.
     pub(crate) fn on_late(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
-        self.load.on_timer(late.min(tuning.probe_us));
         self.lag = late.min(tuning.probe_us).max(self.lag / 8 * 7);
         if late * 2 < tuning.probe_us {
             return;

@@ -9,6 +9,15 @@ use crate::time::Duration;
 /// The smallest delay that counts as overload. Timers are normally late by a few milliseconds.
 const OVERLOAD_MIN: Duration = Duration::from_millis(20);
 
+/// In a cluster of at least this many members, the estimate is a multiple of the measured delay.
+///
+/// A fair scheduler delays busy processes far longer than idle ones, so most nodes underestimate the delay of a seed. They
+/// must yield enough CPU time for it, and a false suspicion costs a message for every member.
+const LARGE_CLUSTER: u64 = 128;
+
+/// The factor that is added for every `LARGE_CLUSTER` members.
+const FACTOR_STEP: u64 = 4;
+
 /// The recent delay of a node's timers.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Load {
@@ -18,10 +27,15 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Records the delay of a timer. A single late timer is a pause, so it takes two to raise the estimate.
-    pub(crate) fn on_timer(&mut self, delay: Duration) {
-        self.peak = self.peak.max(delay.min(self.previous));
+    /// Records the delay of a timer. A single late timer is a pause, so it takes two to raise the estimate, which
+    /// stays within `limit`.
+    pub(crate) fn on_timer(&mut self, delay: Duration, members: u32, limit: Duration) {
+        let repeated = delay.min(self.previous);
         self.previous = delay;
+        if repeated >= OVERLOAD_MIN {
+            let factor = (u64::from(members) / LARGE_CLUSTER * FACTOR_STEP).max(1);
+            self.peak = self.peak.max(repeated * factor).min(limit);
+        }
     }
 
     pub(crate) fn on_round(&mut self) {
@@ -38,14 +52,26 @@ impl Load {
 mod tests {
     use super::*;
 
+    const LIMIT: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn large_cluster_multiplies_only_delays_that_count_as_overload() {
+        let mut load = Load::default();
+        for (delay_ms, estimate_ms) in [(15, 0), (20, 560), (100, 1_000)] {
+            load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
+            load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
+            assert_eq!(load.delay(), Duration::from_millis(estimate_ms));
+        }
+    }
+
     #[test]
     fn only_repeated_delays_count_as_overload_and_they_decay() {
         let mut load = Load::default();
         for delay_ms in [2, 900, 3, 15, 15, 400] {
-            load.on_timer(Duration::from_millis(delay_ms));
+            load.on_timer(Duration::from_millis(delay_ms), 100, LIMIT);
             assert_eq!(load.delay(), Duration::ZERO);
         }
-        load.on_timer(Duration::from_millis(300));
+        load.on_timer(Duration::from_millis(300), 100, LIMIT);
         assert_eq!(load.delay(), Duration::from_millis(300));
         for _ in 0..10 {
             load.on_round();

@@ -4,6 +4,7 @@
 //! once per process. Without a CA, any certificate is accepted, and `proof` authenticates the peer. Session
 //! resumption and early data are disabled, so no session state is stored.
 
+use futures_util::FutureExt;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{CryptoProvider, ring as provider, verify_tls13_signature};
@@ -216,6 +217,10 @@ impl Tls {
         let hello = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         let turn = turns.lock().await;
         yield_now().await;
+        // A seed that answered clients which have given up would never reach those that are still waiting.
+        if matches!(hello.io.peek(&mut [0]).now_or_never(), Some(Ok(0))) {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
         let answered = hello.into_stream(self.listening.clone());
         drop(turn);
         let stream = answered.await?;
