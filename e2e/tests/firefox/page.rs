@@ -73,8 +73,9 @@ impl Page {
     /// Replaces the text of a field by typing.
     pub(crate) async fn fill(&self, css: &str, text: &str) {
         let field = until(css, LIMIT, async || self.find(css).await).await;
-        // Control+A selects the old text, and the null key releases Control.
-        field.send_keys(&format!("\u{E009}a\u{E000}{text}")).await.expect("failed to type");
+        self.click(css).await;
+        self.script("document.activeElement.select()").await;
+        field.send_keys(text).await.expect("failed to type");
     }
 
     async fn find(&self, css: &str) -> Option<Element> {
