@@ -6,7 +6,10 @@
 
 use crate::time::Duration;
 
-/// The smallest delay that counts as overload. Timers are normally late by a few milliseconds.
+/// Shorter delays are ignored, because timers are normally late by one or two milliseconds.
+const DELAY_MIN: Duration = Duration::from_millis(4);
+
+/// The smallest estimate that counts as overload.
 const OVERLOAD_MIN: Duration = Duration::from_millis(20);
 
 /// In a cluster of at least this many members, the estimate is a multiple of the measured delay.
@@ -32,14 +35,14 @@ impl Load {
     pub(crate) fn on_timer(&mut self, delay: Duration, members: u32, limit: Duration) {
         let repeated = delay.min(self.previous);
         self.previous = delay;
-        if repeated >= OVERLOAD_MIN {
+        if repeated >= DELAY_MIN {
             let factor = (u64::from(members) / LARGE_CLUSTER * FACTOR_STEP).max(1);
             self.peak = self.peak.max(repeated * factor).min(limit);
         }
     }
 
     pub(crate) fn on_round(&mut self) {
-        self.peak = self.peak / 4 * 3;
+        self.peak = self.peak / 8 * 7;
     }
 
     /// Returns how long this node waits for the scheduler, or zero if it is not overloaded.
@@ -55,9 +58,9 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(1);
 
     #[test]
-    fn large_cluster_multiplies_only_delays_that_count_as_overload() {
+    fn large_cluster_multiplies_only_unusual_delays() {
         let mut load = Load::default();
-        for (delay_ms, estimate_ms) in [(15, 0), (20, 560), (100, 1_000)] {
+        for (delay_ms, estimate_ms) in [(3, 0), (4, 112), (20, 560), (100, 1_000)] {
             load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
             load.on_timer(Duration::from_millis(delay_ms), 1_000, LIMIT);
             assert_eq!(load.delay(), Duration::from_millis(estimate_ms));
@@ -73,7 +76,7 @@ mod tests {
         }
         load.on_timer(Duration::from_millis(300), 100, LIMIT);
         assert_eq!(load.delay(), Duration::from_millis(300));
-        for _ in 0..10 {
+        for _ in 0..21 {
             load.on_round();
         }
         assert_eq!(load.delay(), Duration::ZERO);
