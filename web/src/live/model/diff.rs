@@ -40,8 +40,8 @@ pub fn lines<'a>(old: Option<&'a str>, new: Option<&'a str>) -> Vec<(Edit, &'a s
             }
             _ => (Edit::Added, added[j]),
         };
-        i = i + usize::from(line.0 != Edit::Added);
-        j = j + usize::from(line.0 != Edit::Removed);
+        i += usize::from(line.0 != Edit::Added);
+        j += usize::from(line.0 != Edit::Removed);
         lines.push(line);
     }
     lines.extend(old[old.len() - tail..].iter().map(|line| (Edit::Kept, *line)));
