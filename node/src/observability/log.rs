@@ -208,6 +208,9 @@ pub(crate) fn event(node: &NodeId, event: &Event) {
         Event::Member { id, status, was: None, .. } => {
             info!(target: TARGET, %node, member = %id, %status, "discovered a member")
         }
+        Event::Member { id, status, was: Some(was), .. } if status == was => {
+            info!(target: TARGET, %node, member = %id, %status, %was, "a member's record changed");
+        }
         Event::Member { id, status, was: Some(was), .. } => {
             info!(target: TARGET, %node, member = %id, %status, %was, "a member's status changed");
         }

@@ -24,7 +24,7 @@ pub(crate) enum ServiceCommand {
         /// Port of the service
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
-        /// IP address or host name of the service [default: the node's host]
+        /// IP address or host name of the service [default: the node's host, unless it is outbound-only]
         #[arg(long, value_name = "HOST", value_parser = parse::host)]
         address: Option<String>,
         /// Tag such as version=2; can be repeated

@@ -144,7 +144,7 @@ fn names(DnsView { listen, left_out }: DnsView) -> String {
     if left_out.is_empty() {
         listen
     } else {
-        format!("{listen}; OMITTED, not valid DNS names: {}", left_out.join(", "))
+        format!("{listen}; OMITTED, without an address or not valid DNS names: {}", left_out.join(", "))
     }
 }
 
