@@ -420,7 +420,7 @@ mod tests {
             let tuning = Tuning { strategy, arity: 1, ..expected.tuning };
             let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
             let mut run = Run::new(&actual.into(), disk::honest).expect("the scenario is valid");
-            run.checkers = vec![Box::new(Broadcast::new(expected))];
+            run.checkers = vec![Box::new(Broadcast::new(&expected.clone().into()))];
             run.checked(true).violation.map_or(String::new(), |violation| violation.what)
         };
         let is_missed = |seed: &u64| {
