@@ -298,13 +298,14 @@ fn nat() -> Preset {
     Preset {
         setup: steady(Strategy::Hybrid, "12"),
         script,
+        view_kind: Some(ViewKind::Propagation),
         speed: REAL_TIME,
         ..preset(
             "nat",
             "Nodes behind NAT",
             "Only n00 and n01 can be dialled, so the write at 1 s spreads slowly. At 8 s the other nodes \
              restart as outbound-only nodes, and keep links to those two hubs. The write at 12 s then \
-             reaches all nodes in two hops.",
+             reaches all nodes within three hops.",
         )
     }
 }

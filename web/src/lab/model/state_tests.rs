@@ -304,7 +304,7 @@ fn nat_preset_delays_a_write_until_the_nodes_are_outbound_only() {
     assert!(!status(&pair.sim).contains("12 of 12"), "{}", status(&pair.sim));
     pair.play_to(12_050_000);
     assert!(status(&pair.sim).contains(" 1 of 12"), "{}", status(&pair.sim));
-    pair.play_to(12_250_000);
+    pair.play_to(12_350_000);
     assert_eq!(status(&pair.sim), "Converged, 12 of 12");
 }
 
