@@ -139,7 +139,7 @@ impl<S: State> Engine<S> {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
                 && record.incarnation >= incarnation
         });
-        if was_suspected && self.lifecycle == Lifecycle::Running {
+        if was_suspected && self.lifecycle == Lifecycle::Running && !self.defers_to_accusers(peer) {
             self.outbox(peer).members.insert(peer.clone(), Cause::Correction);
         }
     }
@@ -175,10 +175,17 @@ impl<S: State> Engine<S> {
     /// Notifies and probes a newly suspected member if it is connected, so that the suspicion is quickly
     /// refuted or confirmed.
     pub(super) fn on_suspected(&mut self, id: &NodeId) {
-        if self.links.preferred(id).is_some() {
+        if self.links.preferred(id).is_some() && !self.defers_to_accusers(id) {
             self.outbox(id).members.insert(id.clone(), Cause::Correction);
             self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
         }
+    }
+
+    /// Returns `true` if this node leaves it to a suspect's accusers to notify it. Under overload, the suspect probably has
+    /// a backlog, which messages from all of its peers would lengthen.
+    fn defers_to_accusers(&self, id: &NodeId) -> bool {
+        let Some(member) = self.membership.list().member(id) else { return false };
+        self.is_overloaded() && member.status == Status::Suspect && !member.accusers.contains(&self.config.id)
     }
 
     /// Suspects a member, or confirms an existing suspicion. A client node never does so, because it reaches

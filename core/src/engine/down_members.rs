@@ -14,6 +14,7 @@ use crate::id::NodeId;
 use crate::membership::{Member, Status};
 use crate::sort::sort_by;
 use crate::state::State;
+use crate::sync::PendingSummary;
 use crate::sync::lists::FRAME_BYTES;
 use crate::time::Duration;
 use crate::transport::limiter::Purpose;
@@ -36,7 +37,9 @@ impl<S: State> Engine<S> {
     /// Handles the hash of the `Down` records of a peer that lists the same active members as this node.
     pub(super) fn on_down_hash(&mut self, from: &NodeId, hash: u32) {
         let ours = self.membership.list().down_hash();
-        if ours == hash || ours == 0 || !self.exchanges_down_records(from) {
+        // No round selects an outbound-only peer, so it sees this node's hash only in a response.
+        let needs_summary = hash != 0 && self.links.is_outbound_only(from);
+        if ours == hash || (ours == 0 && !needs_summary) || !self.exchanges_down_records(from) {
             return;
         }
         let round = self.stats.rounds;
@@ -46,8 +49,11 @@ impl<S: State> Engine<S> {
                 return;
             }
         }
+        if needs_summary {
+            self.outbox(from).queue_summary(PendingSummary { store: false, cause: Cause::Answer });
+        }
         let records = self.down_records();
-        if self.send_down_records(from, records) {
+        if records.is_empty() || self.send_down_records(from, records) {
             self.down_response = Some(DownResponse { round, hash });
         }
     }

@@ -21,7 +21,7 @@ const REMEMBERED_ROUNDS: u64 = 30;
 const DISPUTE_ROUNDS: u64 = 2;
 
 /// Number of rounds between the reports with which a node makes its peers announce all writes.
-const REPORT_ROUNDS: u64 = 4;
+const REPORT_ROUNDS: u64 = 16;
 
 /// The dials of one member that have failed since it last had a link.
 #[derive(Debug, Clone)]
@@ -78,6 +78,7 @@ impl<S: State> Engine<S> {
     /// Updates the set of undiallable members. Called once per round.
     pub(super) fn review_failed_dials(&mut self, now: Instant) {
         self.disputes.retain(|id, _| self.membership.list().status(id) == Some(Status::Down));
+        let is_first_report = self.undiallable_members().next().is_none();
         let mut notices = Vec::new();
         self.failed_dials.retain(|id, dials| {
             let Some(member) = self.membership.list().member(id) else { return false };
@@ -103,7 +104,7 @@ impl<S: State> Engine<S> {
         }
         if self.undiallable_members().next().is_some() && self.config.tuning.strategy.is_eager() {
             self.on_gaps();
-            if self.stats.rounds.is_multiple_of(REPORT_ROUNDS) {
+            if is_first_report || self.stats.rounds.is_multiple_of(REPORT_ROUNDS) {
                 for peer in self.linked_partners() {
                     self.outbox(&peer).loss = true;
                 }

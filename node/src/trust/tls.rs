@@ -336,3 +336,27 @@ impl ClientCertVerifier for PeerVerifier {
         ServerCertVerifier::supported_verify_schemes(self)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustls::ClientConnection;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn server_does_not_answer_a_client_that_has_given_up() {
+        let tls = Tls::default();
+        let name = ServerName::try_from("node.invalid").unwrap();
+        let mut hello = Vec::new();
+        ClientConnection::new(tls.connector.config().clone(), name).unwrap().write_tls(&mut hello).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        client.write_all(&hello).await.unwrap();
+        client.shutdown().await.unwrap();
+
+        let (stream, _) = listener.accept().await.unwrap();
+        assert!(tls.accept(stream, &Mutex::new(())).await.is_err());
+        assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 0);
+    }
+}

@@ -54,5 +54,6 @@ fn timeouts_return_to_normal_after_an_overload() {
     let mut sim = start_overloaded(1);
     run_for(&mut sim, 10_000);
     share_cpu(&mut sim, 0);
-    within(&mut sim, 20_000, "recovered", |sim| engines(sim).all(|engine| engine.overload_delay().is_zero()));
+    // The highest estimate takes 30 rounds to decay, and the first ten of them are longer than usual.
+    within(&mut sim, 50_000, "recovered", |sim| engines(sim).all(|engine| engine.overload_delay().is_zero()));
 }

@@ -1,9 +1,12 @@
 use crate::support::start;
-use rumormill_sim::{Scenario, Sim, check, check_extended_until_settled, check_until_settled, swarm};
+use rumormill_sim::{
+    ExtendedScenario, Scenario, Sim, check, check_extended, check_extended_until_settled,
+    check_until_settled, swarm,
+};
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 37] = [
+const REGRESSIONS: [&str; 38] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -92,14 +95,16 @@ const REGRESSIONS: [&str; 37] = [
     // A restarted node omitted an unconfirmed write from a repair batch, but marked the value that the write had
     // superseded as seen. The requester was left without either value.
     include_str!("regressions/unconfirmed-write-omitted-from-repair.json"),
+    // A restarted hub never learned of a member that only its outbound-only peer listed as down.
+    include_str!("regressions/down-only-on-an-outbound-only-node.json"),
 ];
 
 #[test]
 fn regression_scenarios_violate_no_property() {
     for text in REGRESSIONS {
-        let scenario: Scenario = serde_json::from_str(text).expect("a scenario");
-        let checked = check(&scenario).expect("the scenario is valid");
-        assert_eq!(checked.violation, None, "{}", scenario.name);
+        let scenario: ExtendedScenario = serde_json::from_str(text).expect("a scenario");
+        let checked = check_extended(&scenario).expect("the scenario is valid");
+        assert_eq!(checked.violation, None, "{}", scenario.base.name);
     }
 }
 
