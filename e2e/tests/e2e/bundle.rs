@@ -9,7 +9,7 @@ async fn bundle_loads_under_any_path() {
     for mount in ["/", "/some/folder/"] {
         let server = FileServer::start(&settings::dist(), mount);
         browser.open(&server.url()).await;
-        browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 50").await;
+        browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
         browser.assert_quiet_console().await;
     }
 }
@@ -30,7 +30,7 @@ async fn first_visit_fetches_each_file_once_and_compressed() {
     let cluster = Cluster::demo(1, &[]).await;
     let browser = Browser::start().await;
     browser.open(&format!("{}#/lab", cluster.url(0))).await;
-    browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 50").await;
+    browser.text("[data-testid=status-chip]", |text| text == "Propagating, 1 of 5").await;
     let fetched = browser
         .script(
             "return performance.getEntriesByType('resource').map((it) => [it.name, it.transferSize, it.encodedBodySize, it.decodedBodySize])",

@@ -144,9 +144,9 @@ pub const FAULTS: &[Fault] = &[
     ),
     fault(
         "node-outbound-only",
-        "Outbound-only",
+        "Use hubs",
         "b",
-        "Restart the node so that it replicates through two hubs",
+        "Restart the node as an outbound-only node with two hubs",
         Effect::Node(|node| vec![Operation::OutboundOnly(node)]),
     ),
     fault(
