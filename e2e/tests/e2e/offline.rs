@@ -57,9 +57,9 @@ async fn dashboard_is_installable_and_works_offline_under_any_path() {
 #[tokio::test]
 async fn dashboard_contacts_only_its_server_and_the_selected_node() {
     // The policy also applies to workers, because their scripts are served with it. As a member, the tab may
-    // connect to any node.
+    // connect to any node. Overview reads the history over HTTP.
     let policy = "default-src 'self'; script-src 'self' 'unsafe-inline' 'wasm-unsafe-eval'; \
-        style-src 'self' 'unsafe-inline'; connect-src 'self' ws://127.0.0.1:*";
+        style-src 'self' 'unsafe-inline'; connect-src 'self' ws://127.0.0.1:* http://127.0.0.1:*";
     let server = FileServer::start_with_policy(&settings::dist(), "/", policy);
     let cluster = Cluster::demo(3, &["--processes", "--origins", &server.url()]).await;
     let node = cluster.url(1).trim_start_matches("http://").trim_end_matches('/').to_owned();

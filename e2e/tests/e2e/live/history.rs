@@ -1,7 +1,7 @@
 //! The history of keys: versions, diffs, rollback, and the causes of changes.
 
 use super::page::{
-    cluster_and_page, confirm, open_tab, put, select_key, texts, wait_for_all_nodes, wait_for_count,
+    cluster_and_page, confirm, count, open_tab, put, select_key, texts, wait_for_all_nodes, wait_for_count,
     wait_for_element, wait_for_row, wait_for_text, wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
@@ -52,6 +52,11 @@ async fn versions_are_compared_and_rolled_back() {
     let mut rows = texts(&browser, &events).await;
     rows.retain(|row| row.contains("Key deleted") || row.contains("Key expired"));
     assert_eq!(rows.len(), 2, "{rows:?}");
+    // Whether the changes form a burst depends on the speed of this test.
+    wait_for_row(&browser, "body", &["6 of 6 changes match"]).await;
+    if count(&browser, &by_testid("live-burst")).await > 0 {
+        browser.click("[data-testid=live-burst] button").await;
+    }
     wait_for_text(&browser, "live-change", &["app/db", "deleted"]).await;
     browser.click("[data-testid=live-change] a").await;
     confirm(&browser, "live-rollback-1").await;

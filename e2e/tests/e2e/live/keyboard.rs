@@ -101,7 +101,7 @@ async fn live_is_usable_by_keyboard_alone() {
     press(&browser, "7").await;
     press(&browser, "?").await;
     wait_for_element(&browser, &by_testid("help")).await;
-    assert_eq!(browser.script(shown, vec![]).await, json!("tree"));
+    assert_eq!(browser.script(shown, vec![]).await, json!("ring"));
     tab_to(&browser, "keys-on").await;
     press(&browser, " ").await;
     press(&browser, ESCAPE).await;
