@@ -64,6 +64,8 @@ pub enum LabInput {
 pub enum Msg {
     Viewer(ViewerMsg),
     Action(Action),
+    /// Opens the story on the first visit.
+    FirstVisit,
     /// The Lab has been hidden long enough that its worker should release memory.
     Rest,
     /// JavaScript on the page, such as a browser test, requested the trace hash of a named scenario.
@@ -120,7 +122,7 @@ impl Component for Lab {
         let props = ctx.props();
         if props.active && props.query.is_empty() && props.input.is_none() {
             if page::stored(STORY_KEY).is_none() {
-                ctx.link().send_message(Msg::Action(Action::Story(Move::To(1))));
+                ctx.link().send_message(Msg::FirstVisit);
             } else if !lab.driver.reduced_motion {
                 lab.sim.begin_autoplay();
             }
@@ -143,6 +145,12 @@ impl Component for Lab {
         match message {
             Msg::Viewer(message) => needs_render = self.on_viewer(ctx, message),
             Msg::Action(action) => self.on_action(ctx, action),
+            Msg::FirstVisit => {
+                self.dispatch(Action::Story(Move::To(1)));
+                // The user did not select this view, so it must not add an entry to the browser's history.
+                self.url.view_kind = self.sim.viewer.display.view_kind;
+                self.update_url(ctx);
+            }
             Msg::Rest => self.send(vec![SimCommand::Rest.into()]),
             Msg::TraceHash(id, name) => self.send(vec![SimCommand::TraceHash { id, name }.into()]),
             Msg::Band(band) => self.band = band,
@@ -257,6 +265,10 @@ impl Lab {
             None if submits_prompt => self.driver.focus = Some(RING_ID),
             _ => {}
         }
+        self.update_url(ctx);
+    }
+
+    fn update_url(&mut self, ctx: &Context<Self>) {
         // A shared simulation stays in the URL until another one starts.
         let is_linked = self.sim.linked_run == Some(self.sim.viewer.run);
         let base = if is_linked { self.url.query.to_string() } else { link::without(&self.url.query) };
