@@ -73,7 +73,7 @@ pub struct VersionView {
 }
 
 /// Deserializes a present field as `Some` even if it is `null`, which is a valid value.
-fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
+pub(crate) fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(field).map(Some)
 }
 

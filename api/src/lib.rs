@@ -18,6 +18,7 @@ mod instances;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod observe;
 pub mod role;
+pub mod rollouts;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod room;
 mod sync;

@@ -49,6 +49,8 @@ const LEAP: u64 = 1 << 20;
 struct Edit {
     rumors: Vec<Rumor>,
     merged: Merged,
+    /// The timestamp to use instead of the clock's.
+    stamp: Option<Hlc>,
 }
 
 impl Store {
@@ -62,6 +64,28 @@ impl Store {
         now: Instant,
     ) -> Result<Merged, WriteError> {
         self.replace(key, Kind::Register, value, ttl, now)
+    }
+
+    /// Sets a register with an earlier timestamp, so that the value loses against concurrent writes since that time.
+    pub(crate) fn set_with_stamp(
+        &mut self,
+        key: &Key,
+        value: Value,
+        stamp: Hlc,
+        now: Instant,
+    ) -> Result<Merged, WriteError> {
+        self.check_kind(key, Kind::Register)?;
+        let place = Place::new(key, Kind::Register, "");
+        let mut edit = self.begin(now);
+        edit.stamp = Some(stamp);
+        self.write(&mut edit, &place, Content::Value(value), NEVER, self.dots(&place));
+        Ok(self.finish(edit))
+    }
+
+    /// Returns the timestamp that a write at `now` would get.
+    pub(crate) fn next_stamp(&self, now: Instant) -> Hlc {
+        let mut clock = self.clock;
+        clock.tick(self.unix(self.now.max(now)))
     }
 
     /// Writes to a multi-value register, superseding all values that this node has seen. Each concurrent
@@ -236,7 +260,7 @@ impl Store {
     }
 
     fn finish(&mut self, edit: Edit) -> Merged {
-        let Edit { rumors, merged } = edit;
+        let Edit { rumors, merged, .. } = edit;
         Merged { news: self.news(rumors), ..merged }
     }
 
@@ -292,7 +316,9 @@ impl Store {
         self.renew_writer_if_exhausted();
         self.sequence += 1;
         let dot = Dot { writer: self.own, sequence: self.sequence };
-        let stamp = if matches!(content, Content::Value(_)) || self.recording.covers(place) {
+        let stamp = if let Some(stamp) = edit.stamp {
+            stamp
+        } else if matches!(content, Content::Value(_)) || self.recording.covers(place) {
             self.clock.tick(self.unix(self.now))
         } else {
             Hlc::default()

@@ -8,6 +8,7 @@ mod names;
 mod nat;
 mod processes;
 mod recipes;
+mod rollouts;
 mod tutorial;
 #[path = "../../../node/tests/node/commands/fixture.rs"]
 #[expect(dead_code, reason = "the node's own tests use the other helpers")]

@@ -57,6 +57,8 @@ mod dns;
 mod history;
 /// Rollback after random kills under load.
 mod rollback_kills;
+/// Staged rollouts and their consumers.
+mod rollouts;
 /// The code blocks in `docs/recipes.md`.
 mod recipes;
 /// A fixture that runs a node and shell scripts in a test directory.

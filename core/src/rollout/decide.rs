@@ -1,0 +1,267 @@
+//! Decides a node's next actions for all plans in its replica.
+
+use super::attempt::{Attempt, Step};
+use super::machine::Machine;
+use super::plan::{Cause, Failure, Plan, Report, RolloutId};
+use super::registers::{PlanRecord, Write, close, plan_revisions, write_report};
+use super::status::{Stage, Status};
+use crate::hash::part;
+use crate::id::NodeId;
+use crate::ordered::Map;
+use crate::store::{Key, Store, Value};
+use crate::time::{Duration, Instant};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// The time between two turns to commit or close a plan. It allows a broadcast and a round of repair.
+const TURN: Duration = Duration::from_secs(2);
+
+/// The turns of nodes that do not participate are spread over this time.
+const BYSTANDER_SPREAD: Duration = Duration::from_secs(10);
+
+/// An action that the driver must perform.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Save a start mark. [`Machine::mark`] reports the result.
+    SaveMark(RolloutId),
+    /// Write a reserved register.
+    Write(Write),
+    /// Write the new value to its key.
+    Commit {
+        /// The rollout.
+        id: RolloutId,
+        /// The write.
+        write: Write,
+        /// The name of the access token that started the rollout. May be empty.
+        token: String,
+    },
+}
+
+/// An uncommitted value that local consumers must use.
+#[derive(Debug, Clone, Copy)]
+pub struct Staged<'a> {
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The value.
+    pub value: &'a Value,
+    /// The numbers of the consumers.
+    pub consumers: &'a [u64],
+    /// The deadline on this node.
+    pub expires_at: Instant,
+}
+
+/// One node's part in all rollouts. It does not survive a restart.
+#[derive(Debug, Clone, Default)]
+pub struct Rollouts {
+    /// The hash of each plan's register when it was last read.
+    revisions: Map<Key, u64>,
+    /// The plans that can still require an action.
+    active: Vec<ActivePlan>,
+}
+
+#[derive(Debug, Clone)]
+struct ActivePlan {
+    record: PlanRecord,
+    /// Whether the register contains a value, possibly of a plan that has lost against this one.
+    needs_closing: bool,
+    /// The new value. It stays staged if the closed plan arrives before the commit.
+    value: Option<Value>,
+    expires_at: Instant,
+    was_live: bool,
+    attempt: Attempt,
+    /// A failure that this node has noticed. It is final, even if the key returns to its stable value.
+    failure: Option<Failure>,
+    /// When this node commits or closes the plan, unless another node has done so.
+    turn_at: Option<Instant>,
+}
+
+impl Rollouts {
+    /// Returns the next actions. The driver performs them, and repeats the call until there are none.
+    ///
+    /// Call this only while the node is a ready member:
+    /// - after a key under [`PREFIX`](super::PREFIX) has changed;
+    /// - in each round, because a concurrent plan can arrive without an event;
+    /// - at the [deadline](Self::deadline);
+    /// - unless the node [is idle](Self::is_idle), after a change of a planned key, a health, a mark or a consumer.
+    pub fn decide(&mut self, store: &Store, machine: &dyn Machine, now: Instant) -> Vec<Action> {
+        self.read_plans(store, now);
+        let mut actions = Vec::new();
+        for index in 0..self.active.len() {
+            let is_service_free = self.is_service_free(&self.active[index].record.plan.service);
+            self.active[index].decide(is_service_free, &mut actions, store, machine, now);
+        }
+        self.active.retain(|active| active.needs_closing || active.attempt.occupies_service());
+        actions
+    }
+
+    /// Returns the staged values as of the last decision, at most one for each service.
+    pub fn staged(&self) -> impl Iterator<Item = Staged<'_>> {
+        self.active.iter().filter_map(|active| {
+            Some(Staged {
+                plan: &active.record.plan,
+                value: active.value.as_ref()?,
+                consumers: active.attempt.consumers()?,
+                expires_at: active.expires_at,
+            })
+        })
+    }
+
+    /// Returns the plans that can still require an action.
+    pub fn active_plans(&self) -> impl Iterator<Item = &Plan> {
+        self.active.iter().map(|active| &active.record.plan)
+    }
+
+    /// Returns `true` if only a new plan can require an action.
+    pub fn is_idle(&self) -> bool {
+        self.active.is_empty()
+    }
+
+    /// Returns the latest time for the next decision.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.active.iter().map(ActivePlan::deadline).min()
+    }
+
+    /// Returns `true` if no attempt uses the service. A check could not tell which of two values had broken it.
+    fn is_service_free(&self, service: &str) -> bool {
+        let mut attempts = self.active.iter().filter(|active| active.attempt.occupies_service());
+        attempts.all(|active| active.record.plan.service != service)
+    }
+
+    fn read_plans(&mut self, store: &Store, now: Instant) {
+        for revision in plan_revisions(store, "") {
+            if self.revisions.insert(revision.key.clone(), revision.hash) == Some(revision.hash) {
+                continue;
+            }
+            let position = self.active.iter().position(|active| active.record.plan.key == revision.key);
+            let previous = position.map(|position| self.active.remove(position));
+            let records = PlanRecord::read_all(store, &revision.key);
+            let needs_closing = records.iter().any(|record| record.value.is_some());
+            let Some(record) = PlanRecord::winner(records) else { continue };
+            match previous {
+                Some(previous) if previous.record.plan.id == record.plan.id => {
+                    self.active.push(ActivePlan { record, needs_closing, ..previous });
+                }
+                _ if needs_closing => self.active.push(ActivePlan::new(record, &store.writer().node, now)),
+                _ => {}
+            }
+        }
+    }
+}
+
+impl ActivePlan {
+    fn new(record: PlanRecord, node: &NodeId, now: Instant) -> Self {
+        let participates = record.plan.participants().any(|participant| participant == node);
+        Self {
+            needs_closing: true,
+            value: record.value.clone(),
+            expires_at: now + record.plan.deadline,
+            was_live: false,
+            attempt: if participates { Attempt::NotStarted } else { Attempt::Ended },
+            failure: None,
+            turn_at: None,
+            record,
+        }
+    }
+
+    fn decide(
+        &mut self,
+        is_service_free: bool,
+        actions: &mut Vec<Action>,
+        store: &Store,
+        machine: &dyn Machine,
+        now: Instant,
+    ) {
+        let node = &store.writer().node;
+        let unix = store.unix(now);
+        let status = self.observe(store, now);
+        let plan = &status.plan;
+        match status.stage() {
+            Stage::Live => {
+                if let Some(step) = self.attempt.advance(node, &status, is_service_free, machine, now) {
+                    actions.push(self.action_for(step, node, unix));
+                    return;
+                }
+            }
+            Stage::AwaitingBase => {}
+            Stage::Committed if status.current == Some(plan.base) && now < self.expires_at => {}
+            Stage::Committed | Stage::Stopped(_) => self.attempt = Attempt::Ended,
+        }
+
+        let can_commit = status.stage() == Stage::Live && status.first_pending().is_none();
+        let can_close = self.needs_closing && !status.is_running();
+        if !can_commit && !can_close {
+            self.turn_at = None;
+            return;
+        }
+        if now < *self.turn_at.get_or_insert_with(|| now + turn_delay(plan, node)) {
+            return;
+        }
+        let mut outcome = status.outcome(unix);
+        if can_commit && let Some(value) = self.value.clone() {
+            let write = Write { key: plan.key.clone(), value, ttl: None, stamp: Some(plan.id.stamp) };
+            actions.push(Action::Commit { id: plan.id, write, token: plan.token.clone() });
+            outcome.committed_at = Some(unix);
+        }
+        actions.extend(close(plan, outcome).map(Action::Write));
+        self.needs_closing = false;
+    }
+
+    /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.
+    fn observe(&mut self, store: &Store, now: Instant) -> Status {
+        let mut status = Status::new(store, self.record.clone());
+        let unix = store.unix(now);
+        let failure = match status.stage() {
+            Stage::Committed => return status,
+            Stage::Stopped(_) => status.outcome(unix).failure,
+            Stage::AwaitingBase if self.was_live => Some(Failure::new(Cause::Write, None, "", unix)),
+            _ if now >= self.expires_at => {
+                Some(Failure::new(Cause::Deadline, status.first_pending(), "", unix))
+            }
+            _ => None,
+        };
+        self.was_live |= status.stage() == Stage::Live;
+        self.failure = self.failure.take().or(failure);
+        if self.record.outcome.failure.is_none() {
+            status.failure.clone_from(&self.failure);
+        }
+        status
+    }
+
+    fn action_for(&mut self, step: Step, node: &NodeId, unix: Instant) -> Action {
+        let report = match step {
+            Step::SaveMark => return Action::SaveMark(self.record.plan.id),
+            Step::Start => Report::Started,
+            Step::Pass => Report::Passed,
+            Step::Fail { cause, output } => {
+                let failure = Failure::new(cause, Some(node), &output, unix);
+                self.failure = Some(failure.clone());
+                self.attempt = Attempt::Ended;
+                Report::Failed(failure)
+            }
+        };
+        Action::Write(write_report(&self.record.plan, node, &report))
+    }
+
+    fn deadline(&self) -> Instant {
+        match self.turn_at {
+            Some(turn_at) if self.attempt.occupies_service() => turn_at.min(self.expires_at),
+            Some(turn_at) => turn_at,
+            None => self.expires_at,
+        }
+    }
+}
+
+/// Returns how long a node waits before it commits or closes a plan.
+///
+/// Duplicates are safe, but every node would store and broadcast each of them. The first participant therefore acts
+/// immediately, and each later turn has twice as many participants as the previous one.
+fn turn_delay(plan: &Plan, node: &NodeId) -> Duration {
+    let delay_of = |position: usize| TURN * u64::from(usize::BITS - position.leading_zeros());
+    match plan.participants().position(|participant| participant == node) {
+        Some(position) => delay_of(position),
+        None => {
+            let offset_us = part(node.as_str(), &[plan.id.stamp.0]) % BYSTANDER_SPREAD.as_micros();
+            delay_of(plan.participants().count()) + Duration::from_micros(offset_us)
+        }
+    }
+}

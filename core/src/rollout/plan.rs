@@ -1,0 +1,168 @@
+//! The data that nodes exchange about a rollout. The order of the fields and variants is a stored format.
+
+use crate::id::NodeId;
+use crate::state::hlc::Hlc;
+use crate::store::{Key, Reading, Store, Value};
+use crate::time::{Duration, Instant};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Maximum size of the output in a [`Failure`], in bytes.
+pub const OUTPUT_BYTES_MAX: usize = 1_024;
+
+/// Identifies a rollout. Of concurrent plans for a key, the one with the greater ID wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RolloutId {
+    /// The timestamp of the start, which the commit carries.
+    pub stamp: Hlc,
+    /// A hash of the writer, which distinguishes plans with equal timestamps.
+    pub origin: u32,
+}
+
+impl RolloutId {
+    /// Parses the output of `to_string`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (stamp, origin) = text.split_once('-')?;
+        let stamp = Hlc(u64::from_str_radix(stamp, 16).ok()?);
+        let origin = u32::from_str_radix(origin, 16).ok()?;
+        Some(Self { stamp, origin })
+    }
+}
+
+impl fmt::Display for RolloutId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:x}-{:08x}", self.stamp.0, self.origin)
+    }
+}
+
+/// Identifies a value of a register. Unlike a write ID, it is equal for duplicate commits of one rollout.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueVersion {
+    /// The timestamp of the write.
+    pub stamp: Hlc,
+    /// Distinguishes values with equal timestamps. It is short, because it outlives a purge of the value.
+    pub fingerprint: u16,
+}
+
+impl ValueVersion {
+    pub(super) fn new(value: &Value, stamp: Hlc) -> Self {
+        let bytes = match value {
+            Value::Json(text) => text.as_bytes(),
+            Value::Bytes(bytes) => bytes,
+        };
+        Self { stamp, fingerprint: xxh3_64(bytes) as u16 }
+    }
+
+    /// Returns the version that reads of the register `key` return.
+    pub fn current(store: &Store, key: &Key) -> Option<Self> {
+        match store.get(key).next()? {
+            Reading::Register { value, stamp, .. } => Some(Self::new(value, stamp)),
+            _ => None,
+        }
+    }
+}
+
+/// The parameters of a rollout, which never change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Plan {
+    /// The ID of the rollout.
+    pub id: RolloutId,
+    /// The register that the commit writes.
+    pub key: Key,
+    /// The stable value.
+    pub base: ValueVersion,
+    /// The value after the commit.
+    pub target: ValueVersion,
+    /// The service whose health decides.
+    pub service: String,
+    /// The participants of each wave.
+    pub waves: Vec<Vec<NodeId>>,
+    /// How long each participant must run the value.
+    pub soak: Duration,
+    /// The time limit, which each node counts from when it first sees the plan.
+    pub deadline: Duration,
+    /// Whether a participant without a health check can pass.
+    pub allows_unchecked: bool,
+    /// The name of the access token that started the rollout. May be empty.
+    pub token: String,
+}
+
+impl Plan {
+    /// Returns the participants in the order of their waves.
+    pub fn participants(&self) -> impl Iterator<Item = &NodeId> {
+        self.waves.iter().flatten()
+    }
+}
+
+/// The progress of one participant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Report {
+    /// The participant has staged the value.
+    Started,
+    /// The service was healthy with the value for the whole soak.
+    Passed,
+    /// The participant has withdrawn the value.
+    Failed(Failure),
+}
+
+/// The reason that a rollout was stopped.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    /// The kind of failure.
+    pub cause: Cause,
+    /// The participant that failed, or the first one that had not passed at the deadline.
+    pub node: Option<NodeId>,
+    /// The output of the check or command. For an abort, the name of the token.
+    pub output: String,
+    /// The wall-clock time on the node that noticed the failure.
+    pub at: Instant,
+}
+
+impl Failure {
+    pub(super) fn new(cause: Cause, node: Option<&NodeId>, output: &str, at: Instant) -> Self {
+        let output = &output[..output.floor_char_boundary(OUTPUT_BYTES_MAX)];
+        Self { cause, node: node.cloned(), output: output.into(), at }
+    }
+}
+
+/// The kind of a [`Failure`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    /// The service became unhealthy.
+    Check,
+    /// A consumer could not apply the value.
+    Command,
+    /// A consumer stopped, started, or withdrew its confirmation.
+    Consumer,
+    /// The node restarted after it had started the rollout.
+    Restart,
+    /// The node could not save its start mark.
+    Disk,
+    /// The deadline passed.
+    Deadline,
+    /// An operator aborted the rollout.
+    Abort,
+    /// A client wrote or deleted the key.
+    Write,
+}
+
+/// How a rollout ended. It has both a commit and a failure if they were concurrent.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The wall-clock time of the commit.
+    pub committed_at: Option<Instant>,
+    /// The earliest failure.
+    pub failure: Option<Failure>,
+}
+
+impl Outcome {
+    /// Adds what another node has recorded. The earliest commit and the earliest failure remain.
+    pub(super) fn merge(&mut self, other: Self) {
+        self.committed_at = self.committed_at.into_iter().chain(other.committed_at).min();
+        let failures = self.failure.take().into_iter().chain(other.failure);
+        self.failure = failures.min_by_key(|failure| (failure.at, failure.node.clone()));
+    }
+}

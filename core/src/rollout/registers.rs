@@ -1,0 +1,163 @@
+//! The reserved registers of rollouts: their keys, and how they are read and written.
+//!
+//! A plan has no TTL, because the expiry of a plan would revive a concurrent one that had lost against it. A report can
+//! expire, because a missing report only prevents progress.
+
+use super::plan::{Outcome, Plan, Report};
+use crate::base::record;
+use crate::hash::chain;
+use crate::id::NodeId;
+use crate::ordered::Map;
+use crate::state::hlc::Hlc;
+use crate::store::{KEY_BYTES_MAX, Key, Merged, Reading, Store, Value, WriteError};
+use crate::time::{Duration, Instant};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// The prefix of all reserved keys that belong to rollouts.
+pub const PREFIX: &str = "rumormill:rollout:";
+
+const PLAN_PREFIX: &str = "rumormill:rollout:plan:";
+
+/// Maximum length of a key that can be rolled out, in bytes.
+pub(super) const PLANNED_KEY_BYTES_MAX: usize = KEY_BYTES_MAX - PLAN_PREFIX.len();
+
+/// The amount by which the TTL of a report exceeds the deadline.
+pub const REPORT_RETENTION: Duration = Duration::from_secs(3_600);
+
+/// A write to a register, which the driver must apply before the engine's next input.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Write {
+    /// The key.
+    pub key: Key,
+    /// The value.
+    pub value: Value,
+    /// The TTL of a report.
+    pub ttl: Option<Duration>,
+    /// The timestamp of a commit.
+    pub stamp: Option<Hlc>,
+}
+
+impl Write {
+    /// Makes the write. The result is in the form that `Engine::write` expects.
+    pub fn apply(self, store: &mut Store, now: Instant) -> Result<((), Merged), WriteError> {
+        let merged = match self.stamp {
+            Some(stamp) => store.set_with_stamp(&self.key, self.value, stamp, now)?,
+            None => store.set(&self.key, self.value, self.ttl, now)?,
+        };
+        Ok(((), merged))
+    }
+}
+
+/// The content of a plan's register. It is an extensible record, so new fields go at the end.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct PlanRecord {
+    pub(super) plan: Plan,
+    /// The new value, or `None` if the plan is closed.
+    pub(super) value: Option<Value>,
+    pub(super) outcome: Outcome,
+}
+
+impl PlanRecord {
+    /// Returns all concurrent records of `key`, or none if one of them has an unknown format.
+    pub(super) fn read_all(store: &Store, key: &Key) -> Vec<Self> {
+        let Some(register) = plan_key(key) else { return Vec::new() };
+        let (writes, _) = store.register_writes(&register);
+        let values = writes.iter().filter_map(|write| write.value);
+        let is_valid = |record: &Self| record.plan.key == *key && record.plan.participants().next().is_some();
+        let records: Option<Vec<Self>> = values.map(|value| decode(value).filter(is_valid)).collect();
+        records.unwrap_or_default()
+    }
+
+    /// Returns the winning plan, with everything that the records state about it.
+    pub(super) fn winner(records: Vec<Self>) -> Option<Self> {
+        let id = records.iter().map(|record| record.plan.id).max()?;
+        let mut copies = records.into_iter().filter(|record| record.plan.id == id);
+        let mut winner = copies.next()?;
+        for copy in copies {
+            winner.value = winner.value.and(copy.value);
+            winner.outcome.merge(copy.outcome);
+        }
+        Some(winner)
+    }
+
+    /// Returns the write that stores this record, or `None` if the key or the record is too long.
+    pub(super) fn write(&self) -> Option<Write> {
+        let value = Value::bytes(&record::encode(self)).ok()?;
+        Some(Write { key: plan_key(&self.plan.key)?, value, ttl: None, stamp: None })
+    }
+}
+
+/// Returns the write that replaces a plan's value with its outcome. Every plan from `start` has room for that.
+pub(super) fn close(plan: &Plan, outcome: Outcome) -> Option<Write> {
+    PlanRecord { plan: plan.clone(), value: None, outcome }.write()
+}
+
+fn plan_key(key: &Key) -> Option<Key> {
+    Key::new(&format!("{PLAN_PREFIX}{key}")).ok()
+}
+
+/// Returns the keys that start with `prefix` and have a plan, in ascending order.
+pub fn planned_keys(store: &Store, prefix: &str) -> Vec<Key> {
+    plan_revisions(store, prefix).into_iter().map(|revision| revision.key).collect()
+}
+
+/// A key that has a plan, with a hash that changes with every write to the plan's register.
+pub(super) struct PlanRevision {
+    pub(super) key: Key,
+    pub(super) hash: u64,
+}
+
+pub(super) fn plan_revisions(store: &Store, prefix: &str) -> Vec<PlanRevision> {
+    let start = format!("{PLAN_PREFIX}{prefix}");
+    let mut revisions = Vec::new();
+    for (register, _) in store.scan_from(&start) {
+        if !register.as_str().starts_with(&start) {
+            break;
+        }
+        let Ok(key) = Key::new(&register.as_str()[PLAN_PREFIX.len()..]) else { continue };
+        let (writes, _) = store.register_writes(&register);
+        let hash = writes.iter().map(|write| write.id).fold(0, chain);
+        revisions.push(PlanRevision { key, hash });
+    }
+    revisions
+}
+
+fn report_prefix(plan: &Plan) -> String {
+    format!("{PREFIX}report:{}:", plan.id)
+}
+
+pub(super) fn write_report(plan: &Plan, node: &NodeId, report: &Report) -> Write {
+    let key = Key::new(&format!("{}{node}", report_prefix(plan))).expect("a node name is valid in a key");
+    let value = Value::bytes(&record::encode(report)).expect("the output of a failure is bounded");
+    Write { key, value, ttl: Some(plan.deadline + REPORT_RETENTION), stamp: None }
+}
+
+pub(super) fn read_reports(store: &Store, plan: &Plan) -> Map<NodeId, Report> {
+    let prefix = report_prefix(plan);
+    let mut reports = Map::new();
+    for (key, reading) in store.scan_from(&prefix) {
+        let Some(name) = key.as_str().strip_prefix(&prefix) else { break };
+        if let Some(Reading::Register { value, .. }) = reading
+            && let Ok(node) = NodeId::new(name)
+            && let Some(report) = decode(value)
+        {
+            reports.insert(node, report);
+        }
+    }
+    reports
+}
+
+pub(super) fn last_report_stamp(store: &Store, plan: &Plan) -> Option<Hlc> {
+    let prefix = report_prefix(plan);
+    let reports = store.register_writes_from(&prefix).take_while(|(key, _)| key.starts_with(&prefix));
+    reports.map(|(_, write)| Hlc(write.stamp_us)).max()
+}
+
+fn decode<T: DeserializeOwned>(value: &Value) -> Option<T> {
+    let Value::Bytes(bytes) = value else { return None };
+    record::decode(bytes).ok()
+}
