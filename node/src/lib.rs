@@ -25,6 +25,7 @@
 //! | Read and write keys, counters and sets | [`NodeHandle`], [`Change`], [`Condition`] |
 //! | React to changes | [`Watch`], [`MemberEvents`] |
 //! | List and restore earlier values | [`history`] |
+//! | Roll out a value in waves | [`rollouts`] |
 //! | Publish and find services | [`NodeHandle::register`], [`cluster`], [`owners`] |
 //! | Authenticate nodes and clients | [`trust`] |
 //! | Call a node in another process | [`client::Client`] |
@@ -39,6 +40,7 @@ pub mod handle;
 pub mod write;
 pub mod watch;
 pub mod history;
+pub mod rollouts;
 pub mod services;
 #[doc(hidden)]
 pub mod checks;

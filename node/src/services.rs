@@ -7,16 +7,18 @@ pub(crate) mod request;
 pub(crate) mod registry;
 pub(crate) mod check;
 mod entry;
+pub(crate) mod evidence;
 mod table;
 pub(crate) mod limits;
 pub(crate) mod runner;
 mod snapshot;
 pub(crate) mod saved;
 
+use crate::checks::monitor::Monitor;
 use crate::cluster::address_warning;
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::disk::FlushError;
-use registry::{Registration, Registry};
+use registry::{MonitorOwner, Registration, Registry};
 use rumormill_core::{Health, Instance, Instant, InvalidMetadata, Service, Tags};
 
 /// An error from publishing a service or tags. Nothing was changed.
@@ -235,6 +237,14 @@ impl NodeHandle {
     /// Fails if the node has stopped.
     pub async fn local_instances(&self) -> Result<Vec<Instance>, Stopped> {
         self.call(|driver| driver.registry.instances().collect()).await
+    }
+
+    /// Lets rollouts use the runs of a check that the caller performs for an instance, until the monitor is dropped.
+    #[doc(hidden)]
+    pub async fn add_monitor(&self, instance_id: &str, monitor: &Monitor) -> Result<(), Stopped> {
+        let owner = MonitorOwner::Instance(instance_id.to_owned());
+        let last_pass = monitor.last_pass();
+        self.call(|driver| driver.registry.add_monitor(owner, last_pass)).await
     }
 
     /// Checks that a request may change the instance with this ID. The other methods do not check this.

@@ -137,7 +137,7 @@ pub enum ChangeError {
 }
 
 impl Exceeded {
-    fn into_error(self) -> ChangeError {
+    pub(crate) fn into_error(self) -> ChangeError {
         match self {
             Self::Bytes { bytes } => ChangeError::Full { bytes },
             Self::Memory { memory, limit } => ChangeError::MemoryFull { memory, limit },

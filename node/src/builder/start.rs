@@ -19,6 +19,7 @@ use crate::net::address::{GOSSIP_PATH, check_reach, is_link_local, join_address}
 use crate::net::discovery;
 use crate::observability::events::Events;
 use crate::os::{cgroup, rlimit};
+use crate::rollouts::mark_writer;
 use crate::runtime::budget::{self, Budget, UnsentResponses};
 use crate::runtime::capacity::Capacity;
 use crate::runtime::clock::{Clock, first_writer};
@@ -201,10 +202,16 @@ impl NodeBuilder {
             {
                 driver.perform();
             }
+            if driver.rollouts.needs_decision() {
+                let now = driver.now();
+                driver.rollouts.decide(&mut driver.engine, &driver.registry, driver.history.as_deref(), now);
+                driver.perform();
+            }
         };
         if protection == Protection::None {
             warn!(target: LOG_TARGET, node = %id, "INSECURE: running without a cluster key, so anyone who can connect can read and write; create one with `rumormill keygen`");
         }
+        mark_writer::spawn(&mut driver, caller.clone(), disk.as_ref().map(|disk| disk.directory()));
         let disk = disk.zip(saved).map(|(disk, saved)| CommitTask::new(id.clone(), disk, saved, self.pace));
         driver.listener.disk = disk.as_ref().map(|(_, watch)| watch.clone());
         let ending = driver.ending.subscribe();

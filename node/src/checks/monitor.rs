@@ -1,9 +1,12 @@
 //! Repeats a check, and reports only the changes of its result, so that a stable service causes no gossip.
 
+use crate::runtime::clock::since_boot;
 use rumormill_core::Health;
 use rumormill_core::membership::metadata::TEXT_BYTES_MAX;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -119,6 +122,28 @@ pub struct Report {
     pub reason: String,
 }
 
+/// The start of a check's latest run, if that run has passed. A monitor reports only changes, and a rollout needs this too.
+#[derive(Debug, Default)]
+pub(crate) struct LastPass {
+    /// Microseconds since boot, or 0 for none.
+    started_us: AtomicU64,
+}
+
+impl LastPass {
+    /// Returns the start on the clock that now shows `now`.
+    pub(crate) fn started_at(&self, now: rumormill_core::Instant) -> Option<rumormill_core::Instant> {
+        let started_us = self.started_us.load(Ordering::Relaxed);
+        if started_us == 0 {
+            return None;
+        }
+        Some(now - rumormill_core::Duration::from_micros(since_boot_us().saturating_sub(started_us)))
+    }
+}
+
+fn since_boot_us() -> u64 {
+    since_boot().as_micros() as u64
+}
+
 /// Runs one check on its schedule. Runs never overlap.
 #[derive(Debug)]
 pub struct Monitor {
@@ -129,6 +154,7 @@ pub struct Monitor {
     reported: Option<Outcome>,
     successes: u32,
     failures: u32,
+    last_pass: Arc<LastPass>,
 }
 
 impl Monitor {
@@ -136,7 +162,19 @@ impl Monitor {
     pub fn new(schedule: Schedule, second: Duration) -> Self {
         let mut ticks = interval_at(Instant::now() + second, schedule.interval());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self { ticks, has_run: false, schedule, reported: None, successes: 0, failures: 0 }
+        Self {
+            ticks,
+            has_run: false,
+            schedule,
+            reported: None,
+            successes: 0,
+            failures: 0,
+            last_pass: Arc::default(),
+        }
+    }
+
+    pub(crate) fn last_pass(&self) -> Weak<LastPass> {
+        Arc::downgrade(&self.last_pass)
     }
 
     /// Repeats `run` until the result changes.
@@ -146,7 +184,11 @@ impl Monitor {
                 self.ticks.tick().await;
             }
             self.has_run = true;
-            if let Some(outcome) = self.record(run().await) {
+            let started_us = since_boot_us();
+            let outcome = run().await;
+            let passed_us = if outcome.health == Health::Up { started_us } else { 0 };
+            self.last_pass.started_us.store(passed_us, Ordering::Relaxed);
+            if let Some(outcome) = self.record(outcome) {
                 return Report { health: outcome.health, reason: outcome.reason(OffsetDateTime::now_utc()) };
             }
         }

@@ -2,7 +2,7 @@
 
 use super::ages::Sample;
 use super::list::RECENT_MAX;
-use super::notes::{AgeNote, DeleteNote, Encoded, NOTES_BYTES_MAX, WriteNote, WriterAges};
+use super::notes::{AgeNote, BackdatedNote, DeleteNote, Encoded, NOTES_BYTES_MAX, WriteNote, WriterAges};
 use super::state::State;
 use super::version::{Content, Previous};
 use rumormill_core::store::{KeyRange, SentDelta};
@@ -53,10 +53,18 @@ impl Builder<'_> {
             let note = self.write_note(id, version.author.token.as_ref(), previous);
             self.encoded.writes.push(note);
             self.encoded.known_purges_us.push(Some(version.known_purge_us));
+            if version.is_backdated {
+                self.encoded
+                    .backdated
+                    .push(BackdatedNote { id: id.to_le_bytes(), written_us: version.at_us });
+            }
         } else if let Some(received) = self.state.received.get(id) {
             let note = self.write_note(id, received.token.as_ref(), Previous::Unknown);
             self.encoded.writes.push(note);
             self.encoded.known_purges_us.push(received.known_purge_us);
+            if let Some(written_us) = received.written_us {
+                self.encoded.backdated.push(BackdatedNote { id: id.to_le_bytes(), written_us });
+            }
         }
     }
 

@@ -154,7 +154,7 @@ impl<'a> KeyRecorder<'a> {
         if !self.is_needed(change, write, note.as_ref()) {
             return None;
         }
-        let Note { token, previous, mut known_purge_us } = note.unwrap_or_default();
+        let Note { token, previous, mut known_purge_us, written_us } = note.unwrap_or_default();
         if known_purge_us.is_none() && is_plain(write) && self.state.received.has_ages {
             known_purge_us = Some(unrecorded_mark_us(write, self.until_us));
         }
@@ -168,9 +168,10 @@ impl<'a> KeyRecorder<'a> {
             previous,
             is_creation: is_first && !has_gap && write.value.is_some(),
             has_gap,
+            is_backdated: written_us.is_some(),
             ..Version::new(write, author)
         };
-        Some(self.arrived(version, stamp_us, known_purge_us))
+        Some(self.arrived(version, written_us.unwrap_or(stamp_us), known_purge_us))
     }
 
     /// Returns what is known about the origin of a new write, or `None` if the sender attached no note.
@@ -179,7 +180,13 @@ impl<'a> KeyRecorder<'a> {
             return self.state.received.take(write.id);
         }
         let token = self.state.token.as_ref().unwrap_or(&self.state.received.unnamed).clone();
-        Some(Note { token: Some(token), previous: Previous::Unknown, known_purge_us: Some(self.until_us) })
+        let written_us = if write.stamp_us < self.now_us { Some(self.now_us) } else { None };
+        Some(Note {
+            token: Some(token),
+            previous: Previous::Unknown,
+            known_purge_us: Some(self.until_us),
+            written_us,
+        })
     }
 
     /// Returns `true` if a new write becomes a version.

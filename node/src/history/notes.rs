@@ -35,6 +35,7 @@ pub(super) struct Encoded {
     pub(super) ages: Vec<WriterAges>,
     /// For each of `writes`, the latest purge mark of its key that its writer knew.
     pub(super) known_purges_us: Vec<Option<u64>>,
+    pub(super) backdated: Vec<BackdatedNote>,
 }
 
 impl Encoded {
@@ -53,6 +54,13 @@ pub(super) struct WriteNote {
     /// 0 if the token is unknown, 1 if it has no name, and otherwise 2 plus an index into the names.
     pub(super) token: u32,
     pub(super) previous: Previous,
+}
+
+/// The real time of a write that has an earlier timestamp, such as the commit of a rollout.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct BackdatedNote {
+    pub(super) id: [u8; 8],
+    pub(super) written_us: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -84,6 +92,8 @@ pub(super) struct Note {
     pub(super) token: Option<Arc<str>>,
     pub(super) previous: Previous,
     pub(super) known_purge_us: Option<u64>,
+    /// The real time of the write, if its timestamp is earlier.
+    pub(super) written_us: Option<u64>,
 }
 
 /// A delete whose tombstone the sender has collected.
@@ -121,11 +131,16 @@ impl Received {
                 1 => Some(self.unnamed.clone()),
                 index => encoded.names.get(index as usize - 2).filter(|name| is_valid_name(name)).cloned(),
             };
-            Note { token, previous: write.previous, known_purge_us }
+            Note { token, previous: write.previous, known_purge_us, written_us: None }
         };
         let mut known_purges_us = encoded.known_purges_us.into_iter();
         for write in &encoded.writes {
             self.writes.insert(u64::from_le_bytes(write.id), note(write, known_purges_us.next().flatten()));
+        }
+        for backdated in &encoded.backdated {
+            if let Some(note) = self.writes.get_mut(&u64::from_le_bytes(backdated.id)) {
+                note.written_us = Some(backdated.written_us);
+            }
         }
         self.deletes.clear();
         for DeleteNote { key, writer, sequence, at_us, write } in encoded.deletes {

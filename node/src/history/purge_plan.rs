@@ -6,7 +6,7 @@ use super::recorder::{History, delete_losers};
 use super::state::State;
 use super::table::KeyHash;
 use rumormill_core::store::{Key, RESERVED_PREFIX, Value, WriteError};
-use rumormill_core::{Engine, Instant, Store};
+use rumormill_core::{Engine, Instant, Store, rollout};
 
 /// Maximum number of keys that one call to the driver examines.
 const SLICE: usize = 1_000;
@@ -78,7 +78,7 @@ impl PurgePlanner {
         self.last_key.is_some()
     }
 
-    /// Writes the mark, and deletes the values that have lost a conflict.
+    /// Writes the mark, deletes the values that have lost a conflict, and clears the records of ended rollouts.
     pub(super) fn apply(
         self,
         engine: &mut Engine<Store>,
@@ -93,6 +93,11 @@ impl PurgePlanner {
         engine.set(&key, value, None, now)?;
         for losers in &self.losers {
             delete_losers(engine, &losers.key, &losers.ids, now);
+        }
+        for key in rollout::planned_keys(engine.state(), &self.name).iter().filter(|key| self.includes(key)) {
+            for write in rollout::purge(key, engine.state(), now) {
+                engine.write(now, |store| write.apply(store, now))?;
+            }
         }
         let removals = history.map_or(0, |history| history.lock().journal.removals);
         Ok(Purged { versions: purged_versions() - purged_before, values: self.values, removals })

@@ -6,6 +6,7 @@ use super::lag::{IN_TRANSIT_MAX, Lag};
 use super::notes::Encoded;
 use super::record::Record;
 use super::state::State;
+use rumormill_core::hash::chain;
 use rumormill_core::store::{ChangeSource, RESERVED_PREFIX, Receipt};
 use rumormill_core::{Duration, Instant};
 
@@ -34,7 +35,9 @@ pub(super) fn on_receipt(state: &mut State, receipt: &Receipt<'_>) {
         return add_sample(state, writer_hash, Sample { sequence, at: now });
     }
     state.has_repaired |= source == ChangeSource::Repair;
-    let stamp = (receipt.stamp_us > 0).then(|| state.coverage.time_of_reading(receipt.stamp_us).min(now));
+    let note = state.received.get(chain(writer_hash, sequence.into()));
+    let written_us = note.and_then(|note| note.written_us).unwrap_or(receipt.stamp_us);
+    let stamp = (written_us > 0).then(|| state.coverage.time_of_reading(written_us).min(now));
     // Browser clients, older releases and nodes without a history send no ages.
     if !state.received.has_ages && (stamp.is_some() || source == ChangeSource::Rumor) {
         add_sample(state, writer_hash, Sample { sequence, at: stamp.unwrap_or(now) });

@@ -83,6 +83,9 @@ pub(super) struct Version {
     pub(super) arrival: Option<Arrival>,
     /// The latest [purge mark](super::purge) of the key that the writer knew. Any later mark covers the version.
     pub(super) known_purge_us: u64,
+    /// Whether the write's timestamp precedes `at_us`, as for the commit of a rollout. The node then passes `at_us` on.
+    #[serde(skip)]
+    pub(super) is_backdated: bool,
 }
 
 impl Version {
@@ -112,6 +115,7 @@ impl Version {
             has_gap: true,
             arrival: None,
             known_purge_us: 0,
+            is_backdated: false,
         }
     }
 

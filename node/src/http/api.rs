@@ -40,6 +40,7 @@ pub(super) fn routes() -> Routes {
         .merge(super::prometheus::routes())
         .merge(keys::routes())
         .merge(super::history::routes())
+        .merge(super::rollouts::routes())
         .merge(super::watch::routes())
         .merge(cluster::routes())
         .merge(config::routes())

@@ -188,12 +188,13 @@ impl Authenticator {
         };
         let is_new = fresh.is_some();
         let token = fresh.unwrap_or_else(|| shown.to_owned());
-        let (Claims { role, name, scope }, credential) =
+        let (Claims { role, name, scope, staged_service }, credential) =
             proofs.verify(&token, node, now).map_err(Refusal::Token)?;
         Ok(Permissions {
             role: Some(role),
             name,
             scope,
+            staged_service,
             credential: Some(credential),
             has_key: false,
             token: Some(token),

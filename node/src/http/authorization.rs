@@ -35,6 +35,8 @@ pub(crate) struct Permissions {
     pub(super) name: Option<Arc<str>>,
     /// The keys that the client may access.
     pub(super) scope: Scope,
+    /// The service for which a read token may act as a consumer of rollouts.
+    pub(super) staged_service: Option<Arc<str>>,
     /// The credential that the permissions depend on. `None` if the cluster has no key.
     pub(super) credential: Option<Credential>,
     /// Whether the client has the cluster key itself.
@@ -58,6 +60,7 @@ impl Permissions {
         role: Some(Role::Admin),
         name: None,
         scope: Scope::ALL,
+        staged_service: None,
         credential: None,
         has_key: true,
         token: None,
@@ -69,6 +72,7 @@ impl Permissions {
         role: None,
         name: None,
         scope: Scope::ALL,
+        staged_service: None,
         credential: None,
         has_key: false,
         token: None,
@@ -98,6 +102,15 @@ impl Permissions {
             Command::Configure { .. } => (Role::Admin, Reach::Unlimited),
         };
         self.check(Clients::Role(role), reach)
+    }
+
+    /// Checks that the client may confirm and reject staged values for `service`.
+    pub(super) fn check_consumer(&self, service: &str) -> Result<(), Failure> {
+        if self.role >= Some(Role::Write) || self.staged_service.as_deref() == Some(service) {
+            return Ok(());
+        }
+        let detail = "the token may not stage values for this service; create one with `rumormill token --staged SERVICE`";
+        Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", detail))
     }
 
     /// Returns `true` if the client may join as a browser client. Members receive all keys.

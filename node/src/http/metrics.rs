@@ -128,6 +128,7 @@ fn render(
     page.gauge("store_keys", "Entries in the store.", engine.state().len() as u64)?;
     page.gauge("store_bytes", "Total size of all keys and values.", engine.state().bytes() as u64)?;
     page.capacity(driver)?;
+    page.rollouts(driver)?;
     page.counter(
         "store_mended_total",
         "Values rewritten because a peer had lost them. A value above 0 indicates a bug or faulty memory.",
@@ -223,6 +224,17 @@ impl Page {
             "Client writes rejected because the store was full.",
             capacity.rejected,
         )
+    }
+
+    fn rollouts(&self, driver: &StoreDriver) -> prometheus::Result<()> {
+        let counts = crate::rollouts::view::counts(driver.engine.state(), driver.now());
+        let states =
+            [(["running"], counts.running), (["stalled"], counts.stalled), (["failed"], counts.failed)];
+        let help =
+            "Rollouts that are running, are running without progress, or have failed in the last hour.";
+        self.gauges("rollouts", help, ["state"], states)?;
+        let consumers = driver.rollouts.consumer_count() as u64;
+        self.gauge("rollout_consumers", "Programs that receive staged values from this node.", consumers)
     }
 
     fn counter(&self, name: &str, help: &str, value: u64) -> prometheus::Result<()> {

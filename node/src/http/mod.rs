@@ -19,6 +19,7 @@ pub(crate) mod frontend;
 mod fragments;
 mod gossip;
 mod history;
+mod rollouts;
 mod authorization;
 mod keys;
 mod cluster;

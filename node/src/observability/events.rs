@@ -18,7 +18,7 @@ use crate::runtime::gate::Gate;
 use crate::trust::{Proofs, token_under};
 use rumormill_api::Catalog;
 use rumormill_core::engine::Notice;
-use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord};
+use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
@@ -228,9 +228,12 @@ impl Events {
         self.catalog.get_or_insert_with(read).clone()
     }
 
-    /// Numbers a key change and keeps it for watchers that resume.
+    /// Numbers a key change and keeps it for watchers that resume. Watchers do not see the keys of rollouts.
     fn remember(&mut self, event: &Event, now: Instant) -> Option<Change> {
         let Event::Changed { key, kind, from } = event else { return None };
+        if key.as_str().starts_with(rollout::PREFIX) {
+            return None;
+        }
         self.changed += 1;
         let (number, key, from) = (self.changed, key.clone(), from.clone());
         let change = Change { number, key, kind: *kind, at: now, from };

@@ -2,7 +2,7 @@
 
 use prometheus::{Histogram, HistogramOpts};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::{Instant, Kind, NodeId, Store};
+use rumormill_core::{Instant, Kind, NodeId, Store, rollout};
 use std::time::Duration;
 
 /// Bucket bounds in seconds, ranging from one hop on a LAN to anti-entropy repair after a partition.
@@ -11,6 +11,9 @@ const SPREAD_SECONDS: [f64; 13] =
 
 /// Bucket bounds in seconds, ranging from a probe response to a large delta.
 const MERGE_SECONDS: [f64; 10] = [5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 1e-2, 1e-1];
+
+/// The age from which a write is tested for being the commit of a rollout. Ordinary writes arrive sooner and skip the test.
+const COMMIT_AGE_MIN: rumormill_core::Duration = rumormill_core::Duration::from_millis(250);
 
 /// The histograms of one node.
 #[derive(Debug, Clone)]
@@ -43,7 +46,7 @@ impl Timings {
     }
 
     /// Records the propagation time of a remote change to a register. Writes from before this node started
-    /// are ignored, because their age does not measure propagation.
+    /// and commits of rollouts are ignored, because their age does not measure propagation.
     pub(crate) fn arrived(&self, key: &Key, kind: Kind, from: Option<&NodeId>, store: &Store, now: Instant) {
         if from.is_none() || kind != Kind::Register {
             return;
@@ -53,7 +56,14 @@ impl Timings {
             _ => None,
         });
         if let Some(written) = written.filter(|written| *written >= self.started) {
+            if now.since(written) >= COMMIT_AGE_MIN && is_commit(key, store) {
+                return;
+            }
             self.propagation.observe(Duration::from_micros(now.since(written).as_micros()).as_secs_f64());
         }
     }
+}
+
+fn is_commit(key: &Key, store: &Store) -> bool {
+    rollout::Status::read(store, key).is_some_and(|status| status.current == Some(status.plan.target))
 }

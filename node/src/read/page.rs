@@ -4,7 +4,7 @@ use crate::handle::SLICE;
 use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use rumormill_core::store::{Key, Reading};
-use rumormill_core::{Engine, Store};
+use rumormill_core::{Engine, Store, rollout};
 use std::sync::Arc;
 
 /// Size of keys and values at which a page ends. The key that reaches this size is still included.
@@ -114,6 +114,10 @@ pub(super) fn read<T: PageItem>(
             {
                 page.rest = Rest::UnknownAfter(previous);
                 return page;
+            }
+            if key.as_str().starts_with(rollout::PREFIX) {
+                skipped += 1;
+                continue;
             }
             let Some(reading) = reading else {
                 skipped += 1;

@@ -11,6 +11,7 @@ use crate::net::faults::Faults;
 use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
 use crate::observability::floods::Floods;
 use crate::observability::log;
+use crate::rollouts::local::LocalRollouts;
 use crate::services::registry::Registry;
 use crate::trust::{Credential, Proofs};
 use bytes::Bytes;
@@ -199,6 +200,7 @@ pub(crate) struct Driver<S: State, L> {
     pub(crate) history: Option<Arc<History>>,
     /// This node's service instances and their checks.
     pub(crate) registry: Registry,
+    pub(crate) rollouts: LocalRollouts,
     pub(crate) acks: AckReceivers,
     /// Called whenever the engine's outputs have been performed.
     pub(crate) after_outputs: fn(&mut Self),
@@ -261,6 +263,7 @@ where
             capacity: Capacity::UNLIMITED,
             history: None,
             registry: Registry::default(),
+            rollouts: LocalRollouts::default(),
             acks: AckReceivers::default(),
             after_outputs: |_| {},
             watchdog: Watchdog::default(),
@@ -365,7 +368,10 @@ where
     }
 
     fn deadline(&self) -> Option<Instant> {
-        [self.engine.deadline(), self.listener.deadline()].into_iter().flatten().min()
+        [self.engine.deadline(), self.listener.deadline(), self.rollouts.deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn tick(&mut self) {
@@ -374,6 +380,7 @@ where
             log::stuck(self.engine.id(), due);
         }
         self.engine.handle(Input::Timeout, now);
+        self.rollouts.on_timeout(now);
         if self.listener.deadline().is_some_and(|at| at <= now) {
             self.listener.tick(&mut self.engine, now);
         }
@@ -484,6 +491,7 @@ where
                         log::event(node, &event);
                     }
                     self.note_end(&event);
+                    self.rollouts.on_event(&event);
                     self.listener.on_event(event, &self.engine, now);
                 }
             }

@@ -144,6 +144,8 @@ pub(super) struct Check {
     pub(super) definition: Definition,
     pub(super) health: Health,
     pub(super) output: String,
+    /// When the result was last set. For a TTL check that is up, this is its latest heartbeat.
+    pub(super) updated_at: Instant,
     published_output: String,
     /// When `output` is published, if it is delayed.
     publish_at: Option<Instant>,
@@ -162,6 +164,7 @@ impl Check {
             health,
             output: String::new(),
             published_output: String::new(),
+            updated_at: now,
             publish_at: None,
             expires_at: None,
             down_since: None,
@@ -208,6 +211,7 @@ impl Check {
         let is_first_output = matches!(self.published_output.as_str(), "" | NOT_CHECKED);
         let may_wait = self.definition.api == Api::Consul && health == self.health && !is_first_output;
         self.health = health;
+        self.updated_at = now;
         self.output = output.to_owned();
         self.down_since = if health == Health::Down { self.down_since.or(Some(now)) } else { None };
         if may_wait && self.output != self.published_output {

@@ -7,8 +7,11 @@ use super::check::{Api, Check, Definition, Outputs};
 use super::entry::Entry;
 use super::limits;
 use super::table::{NodeChecks, Table};
+use crate::checks::monitor::LastPass;
 use rumormill_api::NOT_CHECKED;
 use rumormill_core::{CheckResult, Engine, Health, Instance, Instant, InvalidMetadata, Store};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
 use tracing::error;
 
 /// A request to add or replace an instance.
@@ -26,17 +29,32 @@ impl From<Instance> for Registration {
     }
 }
 
+/// The check for which a monitor runs.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum MonitorOwner {
+    /// The registered check with this job number.
+    Job(u64),
+    /// The declared check of the instance with this ID.
+    Instance(String),
+}
+
 #[derive(Debug)]
 pub(crate) struct Registry {
     pub(super) table: Table,
     pub(crate) network_checks_max: usize,
     /// The revision that the engine has.
     published: u64,
+    monitors: BTreeMap<MonitorOwner, Weak<LastPass>>,
 }
 
 impl Default for Registry {
     fn default() -> Self {
-        Self { table: Table::default(), network_checks_max: limits::NETWORK_CHECKS_MAX, published: 0 }
+        Self {
+            table: Table::default(),
+            network_checks_max: limits::NETWORK_CHECKS_MAX,
+            published: 0,
+            monitors: BTreeMap::new(),
+        }
     }
 }
 
@@ -171,6 +189,16 @@ impl Registry {
         if let Err(why) = engine.replace_instances(self.table.published(), node_checks, now) {
             error!(node = %engine.id(), %why, "failed to publish the service instances, which is a bug");
         }
+    }
+
+    pub(super) fn add_monitor(&mut self, owner: MonitorOwner, last_pass: Weak<LastPass>) {
+        self.monitors.retain(|_, last_pass| last_pass.strong_count() > 0);
+        self.monitors.insert(owner, last_pass);
+    }
+
+    /// Returns the latest pass of a monitor that is still running.
+    pub(super) fn monitor(&self, owner: &MonitorOwner) -> Option<Arc<LastPass>> {
+        self.monitors.get(owner)?.upgrade()
     }
 
     fn check(&self, check_id: &str) -> Option<&Check> {

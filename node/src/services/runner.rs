@@ -2,6 +2,7 @@
 //!
 //! Each check has its own task, so one that hangs delays nothing else. The driver receives only changed results.
 
+use super::registry::MonitorOwner;
 use super::table::Job;
 use crate::checks::monitor::{Monitor, Report};
 use crate::checks::probe;
@@ -109,6 +110,14 @@ async fn monitor(
         probe::run_registered(&check.target, check.schedule.timeout(), &node.0.check_policy, check.requester)
     };
     let mut monitor = Monitor::new(check.schedule, check.schedule.interval());
+    let last_pass = monitor.last_pass();
+    if node
+        .call(move |driver| driver.registry.add_monitor(MonitorOwner::Job(number), last_pass))
+        .await
+        .is_err()
+    {
+        return;
+    }
     loop {
         let report = monitor.next(run).await;
         if reports.send(JobReport { number, check_id: job.check_id.clone(), report }).await.is_err() {

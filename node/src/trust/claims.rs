@@ -3,12 +3,13 @@
 use super::scope::{InvalidScope, Scope};
 use data_encoding::BASE64URL_NOPAD;
 use rumormill_api::Role;
+use rumormill_core::{InvalidMetadata, Service};
 use std::sync::Arc;
 
 /// Maximum length of a token's name in bytes.
 const NAME_BYTES_MAX: usize = 64;
 
-/// Separates the prefixes in a token. It is valid in a bearer token and in a WebSocket subprotocol.
+/// Separates the items of a field in a token. It is valid in a bearer token and in a WebSocket subprotocol.
 const SEPARATOR: &str = "~";
 
 /// The string is not a valid name for a token.
@@ -38,12 +39,14 @@ pub struct Claims {
     pub(crate) role: Role,
     pub(crate) name: Option<Arc<str>>,
     pub(crate) scope: Scope,
+    /// The service for which the token may act as a consumer of rollouts.
+    pub(crate) staged_service: Option<Arc<str>>,
 }
 
 impl Claims {
     /// Creates the claims of an unnamed token that has `role` for all keys.
     pub fn new(role: Role) -> Self {
-        Self { role, name: None, scope: Scope::ALL }
+        Self { role, name: None, scope: Scope::ALL, staged_service: None }
     }
 
     /// Sets the name that the history records for the token's writes. Names need not be unique.
@@ -71,21 +74,37 @@ impl Claims {
         Ok(Self { scope: Scope::new(prefixes.into_iter().map(Into::into).collect())?, ..self })
     }
 
-    /// Encodes the name and the scope as two fields, each preceded by a dot. Returns an empty string if the token has
-    /// neither.
+    /// Lets a read token act as a consumer in the [rollouts](crate::rollouts) of `service`. Its holder can then confirm or
+    /// reject the staged values in its scope. Releases before 0.3.0 reject such a token.
+    ///
+    /// # Errors
+    /// Fails if `service` is not a valid name for a service.
+    pub fn staging(self, service: &str) -> Result<Self, InvalidMetadata> {
+        Service::new(service).check()?;
+        Ok(Self { staged_service: Some(service.into()), ..self })
+    }
+
+    /// Encodes the name with the staged service, and the scope, as two fields that are each preceded by a dot. Returns an
+    /// empty string if the token has none of them.
     pub(super) fn encode(&self) -> String {
-        if self.name.is_none() && !self.scope.is_limited() {
+        if self.name.is_none() && !self.scope.is_limited() && self.staged_service.is_none() {
             return String::new();
         }
         let encode = |text: &str| BASE64URL_NOPAD.encode(text.as_bytes());
         let prefixes: Vec<String> = self.scope.prefixes().iter().map(|prefix| encode(prefix)).collect();
-        format!(".{}.{}", encode(self.name.as_deref().unwrap_or_default()), prefixes.join(SEPARATOR))
+        let mut names = vec![encode(self.name.as_deref().unwrap_or_default())];
+        names.extend(self.staged_service.as_deref().map(encode));
+        format!(".{}.{}", names.join(SEPARATOR), prefixes.join(SEPARATOR))
     }
 
     /// Decodes and validates the fields of a token. An empty field means that there is no name, or no scope.
-    pub(super) fn decode(role: &str, name: &str, prefixes: &str) -> Option<Self> {
+    pub(super) fn decode(role: &str, mut name: &str, prefixes: &str) -> Option<Self> {
         let decode = |text: &str| String::from_utf8(BASE64URL_NOPAD.decode(text.as_bytes()).ok()?).ok();
         let mut claims = Self::new(role.parse().ok()?);
+        if let Some((token_name, service)) = name.split_once(SEPARATOR) {
+            claims = claims.staging(&decode(service)?).ok()?;
+            name = token_name;
+        }
         if !name.is_empty() {
             claims = claims.named(&decode(name)?).ok()?;
         }

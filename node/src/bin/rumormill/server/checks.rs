@@ -65,6 +65,9 @@ async fn add(Declared { instance, check }: &Declared, is_changed: bool, node: &N
 /// Runs a check immediately, again after `second`, and from then on at its interval.
 async fn run(instance: Instance, check: Check, second: Duration, node: NodeHandle) {
     let mut monitor = Monitor::new(check.schedule, second);
+    if node.add_monitor(&instance.id, &monitor).await.is_err() {
+        return;
+    }
     loop {
         let report = monitor.next(|| run_once(&check)).await;
         if !register(&instance, report.health, &report.reason, &node).await {

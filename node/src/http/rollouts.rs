@@ -1,0 +1,178 @@
+//! API routes for staged rollouts and their consumers.
+
+#![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
+
+use super::authorization::{Attributed, Permissions};
+use super::policy::{Policy, ScopeRule};
+use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::routes::Routes;
+use crate::handle::NodeHandle;
+use crate::read::{Interrupted, Reader};
+use crate::rollouts::RolloutError;
+use crate::rollouts::consumers::{ConsumerId, Declaration};
+use crate::rollouts::poll::PollError;
+use crate::runtime::gate::Need;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use rumormill_api::Role;
+use rumormill_api::rollouts::{
+    ConsumerBody, ConsumerView, RolloutList, RolloutRequest, RolloutStart, RolloutView,
+};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::routes;
+
+pub(super) fn routes() -> Routes {
+    let filtered = Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready);
+    // A client that may start or abort a rollout could overwrite its key anyway.
+    let write = Policy::new(Role::Write, ScopeRule::PathKey, Need::Ready);
+    Routes::new()
+        .api(routes!(list_rollouts), filtered)
+        .api(routes!(read_rollout), Policy::new(Role::Read, ScopeRule::PathKey, Need::Ready))
+        .api(routes!(start_rollout), write)
+        .api(routes!(abort_rollout), write)
+        .api(routes!(poll_consumer), filtered)
+        .api(routes!(remove_consumer), filtered)
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct AbortQuery {
+    /// Abort only the rollout with this ID.
+    id: Option<String>,
+}
+
+impl From<RolloutError> for Failure {
+    fn from(error: RolloutError) -> Self {
+        let detail = error.to_string();
+        let (status, kind, title) = match error {
+            RolloutError::Change(error) => return error.into(),
+            RolloutError::Invalid(_) => (StatusCode::BAD_REQUEST, "invalid-rollout", "Invalid rollout"),
+            RolloutError::Refused(_) => (StatusCode::CONFLICT, "rollout-refused", "Rollout refused"),
+            RolloutError::Obstacles(_) => {
+                (StatusCode::CONFLICT, "rollout-obstacles", "Participants are not ready")
+            }
+            RolloutError::PlanChanged => (StatusCode::CONFLICT, "plan-changed", "The plan has changed"),
+            RolloutError::NotFound => (StatusCode::NOT_FOUND, "no-rollout", "No such rollout"),
+            RolloutError::Ended(_) => (StatusCode::CONFLICT, "rollout-ended", "The rollout has ended"),
+        };
+        problem(status, kind, title, detail)
+    }
+}
+
+impl From<PollError> for Failure {
+    fn from(error: PollError) -> Self {
+        match error {
+            PollError::Stopped(stopped) => stopped.into(),
+            PollError::Full(full) => {
+                problem(StatusCode::CONFLICT, "too-many-consumers", "Too many consumers", full.to_string())
+            }
+        }
+    }
+}
+
+/// Returns `data` unless the client's credential has become invalid during the request.
+fn respond<T>(reader: &Reader, data: T) -> Result<Json<T>, Failure> {
+    reader.check().map_err(Interrupted::from)?;
+    Ok(Json(data))
+}
+
+/// Lists the latest rollout of each key.
+#[utoipa::path(get, path = "/rollouts", tag = "store", responses(
+    (status = 200, description = "The rollouts in the token's scope", body = RolloutList),
+))]
+async fn list_rollouts(reader: Reader) -> Result<Json<RolloutList>, Failure> {
+    respond(&reader, reader.node().rollouts_within(reader.scope().clone()).await?)
+}
+
+/// Returns the latest rollout of a key.
+#[utoipa::path(get, path = "/rollouts/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "The rollout", body = RolloutView),
+    (status = 404, description = "This node knows no rollout of the key"),
+))]
+async fn read_rollout(reader: Reader, Named(key): Named) -> Result<Json<RolloutView>, Failure> {
+    respond(&reader, reader.node().rollout(&key).await?)
+}
+
+/// Starts or previews a rollout.
+///
+/// The node first waits up to five seconds for each participant to report whether it is ready.
+#[utoipa::path(post, path = "/rollouts/{*key}", tag = "store", request_body = RolloutRequest, params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+), responses(
+    (status = 200, description = "The rollout has started, or the request was a dry run", body = RolloutStart),
+    (status = 409, description = "The key is not eligible, a rollout is running, a participant is not ready, or `plan` is outdated"),
+    (status = 507, description = "The store is full"),
+))]
+async fn start_rollout(
+    reader: Reader,
+    Attributed(node): Attributed,
+    Named(key): Named,
+    Body(request): Body<RolloutRequest>,
+) -> Result<Json<RolloutStart>, Failure> {
+    respond(&reader, node.start_rollout(&key, request).await?)
+}
+
+/// Aborts the running rollout of a key.
+///
+/// A commit that is concurrent with the abort still takes effect.
+#[utoipa::path(delete, path = "/rollouts/{*key}", tag = "store", params(
+    ("key" = String, Path, description = "The key, percent-encoded"),
+    AbortQuery,
+), responses(
+    (status = 200, description = "The aborted rollout", body = RolloutView),
+    (status = 404, description = "This node knows no such rollout"),
+    (status = 409, description = "The rollout has already ended"),
+))]
+async fn abort_rollout(
+    Attributed(node): Attributed,
+    Named(key): Named,
+    QueryString(AbortQuery { id }): QueryString<AbortQuery>,
+) -> Result<Json<RolloutView>, Failure> {
+    Ok(Json(node.abort_rollout(&key, id.as_deref()).await?))
+}
+
+/// Reports the state of a consumer, and waits for a staged value.
+///
+/// A consumer repeats this request without a pause. The node responds when `staged` differs from `received`, and otherwise
+/// within a second. It removes the consumer after ten seconds without a request, or if a request is cancelled. A read token
+/// needs the claim to stage values for the service.
+#[utoipa::path(put, path = "/consumers/{id}", tag = "store", request_body = ConsumerBody, params(
+    ("id" = String, Path, description = "A random ID of at most 64 bytes, new for each start of the consumer"),
+), responses(
+    (status = 200, description = "The value that the consumer must use", body = ConsumerView),
+    (status = 409, description = "The node has too many consumers"),
+))]
+async fn poll_consumer(
+    reader: Reader,
+    Extension(permissions): Extension<Permissions>,
+    Named(name): Named,
+    Body(body): Body<ConsumerBody>,
+) -> Result<Json<ConsumerView>, Failure> {
+    permissions.check_consumer(&body.service)?;
+    let id = ConsumerId { name, token: permissions.token_id().cloned() };
+    let declaration = Declaration::new(id, body, reader.scope().clone())
+        .map_err(|detail| problem(StatusCode::BAD_REQUEST, "invalid-consumer", "Invalid consumer", detail))?;
+    respond(&reader, reader.node().poll_consumer(declaration).await?)
+}
+
+/// Removes a consumer that was added with the same token.
+///
+/// If the consumer has a staged value, its rollout fails.
+#[utoipa::path(delete, path = "/consumers/{id}", tag = "store", params(
+    ("id" = String, Path, description = "The ID of the consumer"),
+), responses(
+    (status = 204, description = "The consumer was removed or did not exist"),
+))]
+async fn remove_consumer(
+    State(node): State<NodeHandle>,
+    Extension(permissions): Extension<Permissions>,
+    Named(name): Named,
+) -> Result<StatusCode, Failure> {
+    node.remove_consumer(ConsumerId { name, token: permissions.token_id().cloned() }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,219 @@
+//! Runs the rollout protocol on the driver task: supplies the local facts, and performs the resulting actions.
+//!
+//! The decisions follow each relevant input immediately, so they cannot miss a brief failure.
+
+use super::consumers::{ConsumerId, Consumers, Declaration, TooManyConsumers};
+use super::marks::StartMarks;
+use super::survey::{self, Survey};
+use super::view;
+use crate::history::recorder::History;
+use crate::services::evidence;
+use crate::services::registry::Registry;
+use rumormill_api::rollouts::ConsumerView;
+use rumormill_core::rollout::{
+    Action, Machine, Mark, PREFIX, RolloutId, Rollouts, ServiceState, Status, Write,
+};
+use rumormill_core::store::Key;
+use rumormill_core::{Engine, Event, Instant, Store};
+use std::mem;
+use tokio::sync::{mpsc, watch};
+use tracing::{error, info, warn};
+
+#[derive(Debug, Default)]
+pub(crate) struct LocalRollouts {
+    protocol: Rollouts,
+    consumers: Consumers,
+    marks: StartMarks,
+    /// The marks to save. Each service has at most one pending.
+    mark_requests: Option<mpsc::UnboundedSender<RolloutId>>,
+    /// The keys of the surveys that await a response.
+    surveys: Vec<Key>,
+    needs_decision: bool,
+    /// The rollouts whose values are staged. A change wakes the consumers' requests.
+    staged: watch::Sender<Vec<StagedRollout>>,
+    deadline: Option<Instant>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct StagedRollout {
+    id: RolloutId,
+    key: Key,
+}
+
+impl LocalRollouts {
+    /// Returns the requests to save a mark.
+    pub(super) fn mark_requests(&mut self) -> mpsc::UnboundedReceiver<RolloutId> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.mark_requests = Some(sender);
+        receiver
+    }
+
+    pub(super) fn set_marks(&mut self, marks: StartMarks) {
+        self.marks = marks;
+        self.needs_decision = true;
+    }
+
+    pub(super) fn renew_consumer(
+        &mut self,
+        declaration: Declaration,
+        now: Instant,
+    ) -> Result<u64, TooManyConsumers> {
+        self.needs_decision |= !self.protocol.is_idle();
+        self.consumers.renew(declaration, now)
+    }
+
+    pub(super) fn remove_consumer(&mut self, id: &ConsumerId) {
+        self.needs_decision = true;
+        self.consumers.remove(id);
+    }
+
+    pub(crate) fn consumer_count(&self) -> usize {
+        self.consumers.count()
+    }
+
+    pub(super) fn watch_staged(&self) -> watch::Receiver<Vec<StagedRollout>> {
+        self.staged.subscribe()
+    }
+
+    /// Returns the response for a consumer that has last received the value of `received`.
+    pub(super) fn consumer_view(
+        &mut self,
+        number: u64,
+        received: Option<RolloutId>,
+        store: &Store,
+        now: Instant,
+    ) -> ConsumerView {
+        let mut view = ConsumerView::default();
+        if let Some(received) = received
+            && let Some(key) = self.consumers.delivered_key(number, received)
+            && let Some(status) = Status::read(store, key)
+        {
+            view.committed = status.plan.id == received && status.current == Some(status.plan.target);
+        }
+        if let Some(staged) = self.protocol.staged().find(|staged| staged.consumers.contains(&number)) {
+            self.consumers.record_delivery(number, staged.plan.id, &staged.plan.key);
+            view.staged = Some(view::staged_value(&staged, now));
+        }
+        view
+    }
+
+    pub(crate) fn on_event(&mut self, event: &Event) {
+        self.needs_decision |= match event {
+            Event::Changed { key, .. } if key.as_str().starts_with(survey::REQUEST_PREFIX) => {
+                self.surveys.push(key.clone());
+                true
+            }
+            Event::Changed { key, .. } => {
+                key.as_str().starts_with(PREFIX) || self.protocol.active_plans().any(|plan| plan.key == *key)
+            }
+            Event::Service { .. } | Event::Stopped => !self.protocol.is_idle(),
+            Event::Round { .. } => true,
+            _ => false,
+        };
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    pub(crate) fn on_timeout(&mut self, now: Instant) {
+        self.needs_decision |= self.deadline.is_some_and(|at| at <= now);
+    }
+
+    pub(crate) fn needs_decision(&self) -> bool {
+        self.needs_decision
+    }
+
+    /// Makes and performs one decision. The events of its writes cause the next one.
+    pub(crate) fn decide(
+        &mut self,
+        engine: &mut Engine<Store>,
+        registry: &Registry,
+        history: Option<&History>,
+        now: Instant,
+    ) {
+        self.needs_decision = false;
+        self.consumers.expire(now);
+        let surveys = mem::take(&mut self.surveys);
+        if engine.sync_status().is_ready && !engine.is_stopped() {
+            let machine = LocalMachine { registry, consumers: &self.consumers, marks: &self.marks, now };
+            let mut actions = self.protocol.decide(engine.state(), &machine, now);
+            let responses = surveys.iter().filter_map(|key| Survey::respond(key, engine, &machine));
+            actions.extend(responses.map(Action::Write));
+            for action in actions {
+                self.perform(action, engine, history, now);
+            }
+        } else {
+            self.protocol = Rollouts::default();
+        }
+        self.deadline = self.protocol.deadline().into_iter().chain(self.consumers.deadline()).min();
+        self.publish_staged(engine);
+    }
+
+    fn perform(&self, action: Action, engine: &mut Engine<Store>, history: Option<&History>, now: Instant) {
+        match action {
+            Action::SaveMark(id) => {
+                if let Some(requests) = &self.mark_requests {
+                    // The send fails only while the node stops.
+                    let _ = requests.send(id);
+                }
+            }
+            Action::Write(write) => apply(write, engine, now),
+            Action::Commit { id, write, token } => {
+                info!(node = %engine.id(), key = %write.key, rollout = %id, "committing a rollout");
+                let Some(history) = history else { return apply(write, engine, now) };
+                history.set_token(Some(token.into()));
+                apply(write, engine, now);
+                history.set_token(None);
+            }
+        }
+    }
+
+    fn publish_staged(&self, engine: &Engine<Store>) {
+        let plans = self.protocol.staged().map(|staged| staged.plan);
+        let current: Vec<_> =
+            plans.map(|plan| StagedRollout { id: plan.id, key: plan.key.clone() }).collect();
+        if *self.staged.borrow() == current {
+            return;
+        }
+        let previous = self.staged.send_replace(current.clone());
+        let node = engine.id();
+        for StagedRollout { id, key } in previous.iter().filter(|rollout| !current.contains(rollout)) {
+            let status = Status::read(engine.state(), key);
+            if status.is_none_or(|status| status.current != Some(status.plan.target)) {
+                warn!(%node, %key, rollout = %id, "withdrew a staged value; see `rumormill rollout status`");
+            }
+        }
+        for StagedRollout { id, key } in current.iter().filter(|rollout| !previous.contains(rollout)) {
+            info!(%node, %key, rollout = %id, "staged the value of a rollout");
+        }
+    }
+}
+
+/// Makes a write of the protocol. The store's limits do not apply, because a rollout must be able to end.
+pub(crate) fn apply(write: Write, engine: &mut Engine<Store>, now: Instant) {
+    if let Err(error) = engine.write(now, |store| write.apply(store, now)) {
+        error!(node = %engine.id(), %error, "failed to write a key of a rollout, which is a bug");
+    }
+}
+
+struct LocalMachine<'a> {
+    registry: &'a Registry,
+    consumers: &'a Consumers,
+    marks: &'a StartMarks,
+    now: Instant,
+}
+
+impl Machine for LocalMachine<'_> {
+    fn service(&self, service: &str, key: &Key) -> ServiceState {
+        ServiceState {
+            health: evidence::health(self.registry, service),
+            checks: evidence::checks(self.registry, service, self.now),
+            consumers: self.consumers.using(service, key),
+        }
+    }
+
+    fn mark(&self, id: RolloutId) -> Mark {
+        self.marks.get(id)
+    }
+}

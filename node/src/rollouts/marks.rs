@@ -1,0 +1,92 @@
+//! `rollouts.json` in the data directory: the start marks of the rollouts that this node has tried.
+//!
+//! A mark is on disk before a consumer receives the value, so a value that crashes the machine is not tried again. The
+//! file is separate from the store, so no peer can change it.
+
+use crate::os::atomic_file::{Draft, PRIVATE};
+use rumormill_core::rollout::{Mark, RolloutId};
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+const FILE: &str = "rollouts.json";
+
+/// Number of marks that are kept. A mark matters only while its rollout is running.
+const MARKS_MAX: usize = 256;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Contents {
+    /// The marks, oldest first.
+    started: Vec<RolloutId>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct StartMarks {
+    /// `None` if the node has no data directory.
+    path: Option<PathBuf>,
+    contents: Contents,
+    /// Why the file could not be read. The node then does not know what it has tried, and starts no rollout.
+    read_error: Option<String>,
+    last_failure: Option<SaveFailure>,
+}
+
+#[derive(Debug, Clone)]
+struct SaveFailure {
+    id: RolloutId,
+    reason: String,
+}
+
+impl StartMarks {
+    pub(super) fn open(directory: Option<&Path>) -> Self {
+        let Some(directory) = directory else { return Self::default() };
+        let path = directory.join(FILE);
+        let mut marks = Self::default();
+        match read(&path) {
+            Ok(contents) => marks.contents = contents,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => {
+                marks.read_error =
+                    Some(format!("failed to read {FILE}: {error}; remove it and restart the node"));
+            }
+        }
+        marks.path = Some(path);
+        marks
+    }
+
+    pub(super) fn get(&self, id: RolloutId) -> Mark {
+        match &self.last_failure {
+            _ if self.contents.started.contains(&id) => Mark::Saved,
+            Some(failure) if failure.id == id => Mark::Failed(failure.reason.clone()),
+            _ => Mark::Absent,
+        }
+    }
+
+    /// Returns the marks after an attempt to add one. Blocks until the file is on disk.
+    pub(super) fn with_saved(mut self, id: RolloutId) -> Self {
+        let mut contents = self.contents.clone();
+        contents.started.push(id);
+        if contents.started.len() > MARKS_MAX {
+            contents.started.remove(0);
+        }
+        match self.write(&contents) {
+            Ok(()) => self.contents = contents,
+            Err(reason) => self.last_failure = Some(SaveFailure { id, reason }),
+        }
+        self
+    }
+
+    fn write(&self, contents: &Contents) -> Result<(), String> {
+        let Some(path) = &self.path else { return Ok(()) };
+        if let Some(error) = &self.read_error {
+            return Err(error.clone());
+        }
+        let text = serde_json::to_string(contents).expect("marks always encode");
+        Draft::write(path.with_extension("json.new"), &text, None, PRIVATE)
+            .and_then(|draft| draft.replace(path))
+            .map_err(|error| format!("failed to write {FILE}: {error}"))
+    }
+}
+
+fn read(path: &Path) -> io::Result<Contents> {
+    Ok(serde_json::from_slice(&fs::read(path)?)?)
+}

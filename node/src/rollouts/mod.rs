@@ -1,0 +1,23 @@
+//! Staged rollouts: a value reaches the nodes of a service in waves, and is written to its key only after all of them
+//! have run it successfully.
+//!
+//! [`NodeHandle::start_rollout`](crate::NodeHandle::start_rollout) starts a rollout, which then needs neither the caller
+//! nor this node. Reads return the stable value until the commit. Only *consumers*, such as
+//! `rumormill render --staged`, receive the new value earlier.
+
+mod calls;
+pub(crate) mod consumers;
+mod error;
+pub(crate) mod local;
+pub(crate) mod mark_writer;
+mod marks;
+pub(crate) mod poll;
+mod start;
+mod survey;
+pub(crate) mod view;
+
+pub use error::RolloutError;
+pub use rumormill_api::rollouts::{
+    FailureView, Obstacle, ParticipantState, ParticipantView, RolloutList, RolloutRequest, RolloutStart,
+    RolloutState, RolloutView,
+};

@@ -1,0 +1,72 @@
+//! The long-polling request through which a consumer reports its state and receives a staged value.
+
+use super::consumers::{ConsumerId, Declaration, TooManyConsumers};
+use crate::handle::{NodeHandle, Stopped};
+use rumormill_api::rollouts::ConsumerView;
+use rumormill_core::rollout::RolloutId;
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+/// How long a request waits for a change.
+const IDLE_HOLD: Duration = Duration::from_secs(1);
+
+/// How long a request waits while a value is staged. Each wave waits for up to three such requests.
+const STAGED_HOLD: Duration = Duration::from_millis(250);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PollError {
+    #[error(transparent)]
+    Full(#[from] TooManyConsumers),
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
+/// Removes a consumer whose request is cancelled. A killed process is then noticed before its lease expires.
+struct RemoveOnDrop {
+    node: NodeHandle,
+    id: Option<ConsumerId>,
+}
+
+impl Drop for RemoveOnDrop {
+    fn drop(&mut self) {
+        if let Some(id) = self.id.take()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let node = self.node.clone();
+            runtime.spawn(async move { node.remove_consumer(id).await });
+        }
+    }
+}
+
+impl NodeHandle {
+    pub(crate) async fn poll_consumer(&self, declaration: Declaration) -> Result<ConsumerView, PollError> {
+        let received = declaration.received;
+        let mut guard = RemoveOnDrop { node: self.clone(), id: Some(declaration.id.clone()) };
+        let number =
+            self.call(|driver| driver.rollouts.renew_consumer(declaration, driver.clock.now())).await??;
+        let mut changes = self.call(|driver| driver.rollouts.watch_staged()).await?;
+
+        let mut view = self.consumer_view(number, received).await?;
+        let staged = view.staged.as_ref().and_then(|staged| RolloutId::parse(&staged.rollout));
+        if staged == received {
+            let hold = if staged.is_some() { STAGED_HOLD } else { IDLE_HOLD };
+            let _ = timeout(hold, changes.changed()).await;
+            view = self.consumer_view(number, received).await?;
+        }
+        guard.id = None;
+        Ok(view)
+    }
+
+    pub(crate) async fn remove_consumer(&self, id: ConsumerId) -> Result<(), Stopped> {
+        self.call(move |driver| driver.rollouts.remove_consumer(&id)).await
+    }
+
+    async fn consumer_view(&self, number: u64, received: Option<RolloutId>) -> Result<ConsumerView, Stopped> {
+        self.call(move |driver| {
+            let now = driver.now();
+            driver.rollouts.consumer_view(number, received, driver.engine.state(), now)
+        })
+        .await
+    }
+}

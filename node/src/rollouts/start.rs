@@ -1,0 +1,216 @@
+//! Starts a rollout: validates the request, selects the participants, surveys them, and writes the plan.
+
+use super::error::RolloutError;
+use super::survey::Survey;
+use super::{local, view};
+use crate::handle::NodeHandle;
+use crate::runtime::capacity::{Exceeded, Growth};
+use crate::runtime::convert;
+use crate::runtime::store_driver::StoreDriver;
+use crate::write::{ChangeError, OWN_PREFIX, is_active_member};
+use rumormill_api::exact::Json;
+use rumormill_api::rollouts::{Obstacle, RolloutRequest, RolloutStart};
+use rumormill_core::engine::SyncState;
+use rumormill_core::rollout::{self, InvalidWaves, Plan, Proposal, StartError, Waves, Write};
+use rumormill_core::store::{Key, Value};
+use rumormill_core::{Duration, Engine, Instant, NodeId, Service, Status, Store, record};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use tokio::time::{self, sleep};
+use tracing::info;
+use xxhash_rust::xxh3::xxh3_64;
+
+const DEFAULT_WAVES: &str = "1,10%,100%";
+
+const DEFAULT_SOAK_MS: u64 = 30_000;
+
+const DEFAULT_DEADLINE_MS: u64 = 15 * 60_000;
+
+/// How long the node waits for the participants' responses. It allows for a few rounds of repair.
+const SURVEY_TIMEOUT: time::Duration = time::Duration::from_secs(5);
+
+const SURVEY_POLL_INTERVAL: time::Duration = time::Duration::from_millis(25);
+
+/// A validated request.
+struct Request {
+    /// The proposal, without its participants.
+    proposal: Proposal,
+    waves: Waves,
+    excluded: Vec<NodeId>,
+}
+
+impl NodeHandle {
+    /// Starts a [rollout](crate::rollouts), or previews it if the request is a dry run. Follow its progress with
+    /// [`rollout`](Self::rollout).
+    ///
+    /// ```no_run
+    /// # use rumormill_node::NodeHandle;
+    /// use rumormill_node::rollouts::{RolloutError, RolloutRequest};
+    /// # async fn run(node: NodeHandle) -> Result<(), RolloutError> {
+    /// let mut request = RolloutRequest::new("shop", serde_json::json!({"workers": 8}).into());
+    /// request.soak_ms = Some(10_000);
+    /// let start = node.start_rollout("app/config", request).await?;
+    /// println!("started {} in {} waves", start.rollout.id, start.rollout.waves.len());
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Fails unless the key is a register without a TTL, and every participant is ready. See [`RolloutError`].
+    pub async fn start_rollout(&self, key: &str, body: RolloutRequest) -> Result<RolloutStart, RolloutError> {
+        let request = Arc::new(Request::parse(key, &body, &self.author().unwrap_or_default())?);
+        self.pass_gate().await?;
+        let shared = request.clone();
+        let (surveyed, _) = self.call(move |driver| shared.plan(driver, driver.now())).await??;
+        let hash = plan_hash(&surveyed);
+        if body.plan.is_some_and(|expected| expected != hash) {
+            return Err(RolloutError::PlanChanged);
+        }
+        let obstacles = self.survey_participants(surveyed).await?;
+        if !body.dry_run && !obstacles.is_empty() {
+            return Err(RolloutError::Obstacles(obstacles));
+        }
+        self.call(move |driver| {
+            let now = driver.now();
+            let (plan, write) = request.plan(driver, now)?;
+            if plan_hash(&plan) != hash {
+                return Err(RolloutError::PlanChanged);
+            }
+            let mut response = request.describe(plan, driver.engine.state(), now);
+            response.obstacles = obstacles;
+            if body.dry_run {
+                response.rollout.id.clear();
+                return Ok(response);
+            }
+            local::apply(write, &mut driver.engine, now);
+            let key = &request.proposal.key;
+            info!(node = %driver.engine.id(), %key, rollout = %response.rollout.id, "started a rollout");
+            response.started = true;
+            Ok(response)
+        })
+        .await?
+    }
+
+    async fn survey_participants(&self, plan: Plan) -> Result<Vec<Obstacle>, RolloutError> {
+        let id = RandomState::new().hash_one(plan.id.stamp);
+        let survey = Survey { id, service: plan.service.clone(), key: plan.key.clone() };
+        let write = survey.request();
+        self.call(|driver| local::apply(write, &mut driver.engine, driver.clock.now())).await?;
+
+        let plan = Arc::new(plan);
+        let ends_at = time::Instant::now() + SURVEY_TIMEOUT;
+        loop {
+            sleep(SURVEY_POLL_INTERVAL).await;
+            let has_time = time::Instant::now() < ends_at;
+            let survey = survey.clone();
+            let plan = plan.clone();
+            let result = self.call(move |driver| {
+                let engine = &driver.engine;
+                if has_time && plan.participants().any(|node| survey.awaits(node, engine)) {
+                    return None;
+                }
+                let nodes = plan.participants();
+                Some(nodes.flat_map(|node| survey.obstacles(node, plan.allows_unchecked, engine)).collect())
+            });
+            if let Some(obstacles) = result.await? {
+                return Ok(obstacles);
+            }
+        }
+    }
+}
+
+impl Request {
+    fn parse(key: &str, body: &RolloutRequest, token: &str) -> Result<Self, RolloutError> {
+        if key.starts_with(OWN_PREFIX) {
+            return Err(ChangeError::Own.into());
+        }
+        Service::new(&body.service).check().map_err(invalid)?;
+        let proposal = Proposal {
+            key: Key::new(key)?,
+            value: parse_value(&body.value, body.binary)?,
+            service: body.service.clone(),
+            waves: Vec::new(),
+            soak: Duration::from_millis(body.soak_ms.unwrap_or(DEFAULT_SOAK_MS)),
+            deadline: Duration::from_millis(body.deadline_ms.unwrap_or(DEFAULT_DEADLINE_MS)),
+            allows_unchecked: body.unchecked,
+            token: token.to_owned(),
+        };
+        let waves: Result<Waves, InvalidWaves> = body.waves.as_deref().unwrap_or(DEFAULT_WAVES).parse();
+        Ok(Self { proposal, waves: waves.map_err(invalid)?, excluded: body.without.clone() })
+    }
+
+    /// Returns the plan for the current members and the current value, and the write that would start it.
+    fn plan(&self, driver: &mut StoreDriver, now: Instant) -> Result<(Plan, Write), RolloutError> {
+        let engine = &driver.engine;
+        if !is_active_member(engine) {
+            return Err(ChangeError::Left.into());
+        }
+        if engine.sync_status().state != SyncState::Synced {
+            return Err(RolloutError::Refused(
+                "this node is missing data; use a node that is synced".to_owned(),
+            ));
+        }
+        driver.capacity.admit(engine.state(), || Growth::Data).map_err(Exceeded::into_error)?;
+        let waves = self.waves.assign(&self.participants(engine)?);
+        let proposal = Proposal { waves, ..self.proposal.clone() };
+        rollout::start(proposal, engine.state(), now).map_err(|error| self.explain(&error))
+    }
+
+    /// Returns the members that offer the service and are not excluded, in the order of their names.
+    fn participants(&self, engine: &Engine<Store>) -> Result<Vec<NodeId>, RolloutError> {
+        // A misspelt name would leave the intended node in the rollout.
+        if let Some(unknown) = self.excluded.iter().find(|node| engine.members().member(node).is_none()) {
+            return Err(invalid(format!("cannot exclude '{unknown}', because no member has that name")));
+        }
+        let mut nodes = Vec::new();
+        for (member, instance) in engine.instances() {
+            let is_included = member.status != Status::Left && !self.excluded.contains(&member.id);
+            if is_included && instance.service.name == self.proposal.service {
+                nodes.push(member.id.clone());
+            }
+        }
+        nodes.dedup();
+        Ok(nodes)
+    }
+
+    fn explain(&self, error: &StartError) -> RolloutError {
+        match error {
+            // The other key may be outside the client's scope.
+            StartError::Running(key) if *key != self.proposal.key => RolloutError::Refused(format!(
+                "a rollout of another key is running for '{}'; wait until it ends, or abort it",
+                self.proposal.service
+            )),
+            StartError::KeyTooLong | StartError::TooLarge | StartError::Deadline(_) => invalid(error),
+            _ => RolloutError::Refused(error.to_string()),
+        }
+    }
+
+    fn describe(&self, plan: Plan, store: &Store, now: Instant) -> RolloutStart {
+        let stable = store.register(&plan.key);
+        let mut response = RolloutStart::default();
+        response.plan = plan_hash(&plan);
+        response.stable = stable.map(|value| Json(value.to_raw()));
+        response.stable_binary = matches!(stable, Some(Value::Bytes(_)));
+        let status = rollout::Status::initial(store, plan, self.proposal.value.clone());
+        response.rollout = view::rollout(&status, store.unix(now));
+        response
+    }
+}
+
+fn parse_value(value: &Json, is_binary: bool) -> Result<Value, RolloutError> {
+    if !is_binary {
+        return Ok(Value::raw(&value.0).map_err(ChangeError::from)?);
+    }
+    let bytes: Vec<u8> = serde_json::from_str(value.0.get())
+        .map_err(|_| invalid("a binary value must be a list of numbers from 0 to 255"))?;
+    Ok(Value::bytes(&bytes).map_err(ChangeError::from)?)
+}
+
+/// Hashes the parts of a plan that an operator reviews, and that the request does not determine.
+fn plan_hash(plan: &Plan) -> String {
+    convert::hash(xxh3_64(&record::encode(&(plan.base, &plan.waves))))
+}
+
+fn invalid(reason: impl ToString) -> RolloutError {
+    RolloutError::Invalid(reason.to_string())
+}

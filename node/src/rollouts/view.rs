@@ -1,0 +1,136 @@
+//! Converts the state of rollouts to the types of the API, and to metrics.
+
+use rumormill_api::exact::Json;
+use rumormill_api::rollouts::{
+    FailureView, ParticipantState, ParticipantView, RolloutState, RolloutView, StagedValue,
+};
+use rumormill_core::rollout::{
+    Cause, Failure, REPORT_RETENTION, Report, Stage, Staged, Status, planned_keys,
+};
+use rumormill_core::store::Value;
+use rumormill_core::{Duration, Instant, NodeId, Store};
+
+/// How long a failed rollout counts as an incident.
+const INCIDENT_SPAN: Duration = Duration::from_secs(3_600);
+
+/// The time beyond the soak after which a rollout without a new report counts as stalled.
+const STALL_MARGIN: Duration = Duration::from_secs(120);
+
+/// The numbers of rollouts for the metrics.
+#[derive(Debug, Default)]
+pub(crate) struct Counts {
+    pub(crate) running: u64,
+    pub(crate) stalled: u64,
+    pub(crate) failed: u64,
+}
+
+pub(crate) fn counts(store: &Store, now: Instant) -> Counts {
+    let unix = store.unix(now);
+    let mut counts = Counts::default();
+    for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
+        counts.failed += u64::from(is_incident(&status, unix));
+        if status.is_running() {
+            counts.running += 1;
+            counts.stalled += u64::from(unix > status.last_progress(store) + status.plan.soak + STALL_MARGIN);
+        }
+    }
+    counts
+}
+
+/// Describes a rollout at the wall-clock time `unix`.
+pub(super) fn rollout(status: &Status, unix: Instant) -> RolloutView {
+    let plan = &status.plan;
+    let mut view = RolloutView::default();
+    view.id = plan.id.to_string();
+    view.key = plan.key.to_string();
+    view.service.clone_from(&plan.service);
+    view.state = state(status);
+    if status.is_running() {
+        view.value = status.value.as_ref().map(|value| Json(value.to_raw()));
+        view.binary = matches!(status.value, Some(Value::Bytes(_)));
+    }
+    view.token.clone_from(&plan.token);
+    view.started_us = plan.id.stamp.0;
+    let failed_at = status.failure.as_ref().map(|failure| failure.at);
+    view.ended_us = status.committed_at.or(failed_at).map(Instant::as_micros);
+    view.soak_ms = plan.soak.as_millis();
+    view.deadline_ms = plan.deadline.as_millis();
+    view.unchecked = plan.allows_unchecked;
+    for wave in &plan.waves {
+        view.waves.push(wave.iter().map(|node| participant(status, node, unix)).collect());
+    }
+    view.failure = status.outcome(unix).failure.as_ref().map(failure);
+    view.is_incident = is_incident(status, unix);
+    view
+}
+
+pub(super) fn state(status: &Status) -> RolloutState {
+    match status.stage() {
+        Stage::Live | Stage::AwaitingBase => RolloutState::Running,
+        Stage::Committed => RolloutState::Committed,
+        Stage::Stopped(Cause::Abort) => RolloutState::Aborted,
+        Stage::Stopped(Cause::Write) => RolloutState::Cancelled,
+        Stage::Stopped(_) => RolloutState::Failed,
+    }
+}
+
+pub(super) fn staged_value(staged: &Staged<'_>, now: Instant) -> StagedValue {
+    let Staged { plan, value, expires_at, .. } = *staged;
+    let remaining_ms = expires_at.since(now).as_millis();
+    let mut view =
+        StagedValue::new(plan.id.to_string(), plan.key.to_string(), Json(value.to_raw()), remaining_ms);
+    view.binary = matches!(value, Value::Bytes(_));
+    view
+}
+
+fn is_incident(status: &Status, unix: Instant) -> bool {
+    let Some(failure) = &status.failure else { return false };
+    let is_key_unchanged = status.current == Some(status.plan.base);
+    state(status) == RolloutState::Failed && is_key_unchanged && unix < failure.at + INCIDENT_SPAN
+}
+
+fn participant(status: &Status, node: &NodeId, unix: Instant) -> ParticipantView {
+    let reports_expire_at =
+        Instant::from_micros(status.plan.id.stamp.0) + status.plan.deadline + REPORT_RETENTION;
+    let own_failure = status.failure.as_ref().filter(|failure| failure.node.as_ref() == Some(node));
+    let mut view = ParticipantView::default();
+    view.node = node.to_string();
+    view.state = match status.reports.get(node) {
+        Some(Report::Failed(_)) => ParticipantState::Failed,
+        _ if own_failure.is_some_and(|failure| failure.cause != Cause::Deadline) => ParticipantState::Failed,
+        _ if status.stage() == Stage::Committed => ParticipantState::Passed,
+        Some(Report::Passed) => ParticipantState::Passed,
+        Some(Report::Started) => ParticipantState::Started,
+        None if unix < reports_expire_at => ParticipantState::Waiting,
+        None => ParticipantState::Unknown,
+    };
+    view
+}
+
+fn failure(failure: &Failure) -> FailureView {
+    let node = failure.node.as_ref().map_or("a participant", NodeId::as_str);
+    let (cause, detail) = match failure.cause {
+        Cause::Check => ("check", format!("the health check failed on {node}")),
+        Cause::Command => ("command", format!("a consumer on {node} could not apply the value")),
+        Cause::Consumer => {
+            ("consumer", format!("a consumer on {node} stopped, started or removed the value"))
+        }
+        Cause::Restart => ("restart", format!("{node} restarted after it had started the rollout")),
+        Cause::Disk => ("disk", format!("{node} could not record the start on its disk")),
+        Cause::Deadline if failure.node.is_none() => {
+            ("deadline", "the deadline expired before the commit".to_owned())
+        }
+        Cause::Deadline => ("deadline", format!("{node} had not passed when the deadline expired")),
+        Cause::Abort if failure.output.is_empty() => ("abort", "an operator aborted the rollout".to_owned()),
+        Cause::Abort => ("abort", format!("the token '{}' aborted the rollout", failure.output)),
+        Cause::Write => ("write", "a client wrote or deleted the key".to_owned()),
+    };
+    let mut view = FailureView::default();
+    view.node = failure.node.as_ref().map(NodeId::to_string);
+    view.cause = cause.to_owned();
+    view.detail = detail;
+    if failure.cause != Cause::Abort {
+        view.output.clone_from(&failure.output);
+    }
+    view
+}
