@@ -50,7 +50,7 @@ pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static s
         .map(|path| ("GET".to_owned(), path.to_owned(), ""))
         .to_vec();
     for (path, methods) in described["paths"].as_object().expect("paths") {
-        let path = path.replace("{key}", "secret").replace("{name}", "secret");
+        let path = path.replace("{key}", "secret").replace("{name}", "secret").replace("{id}", "secret");
         let path = path.replace("{node}", "secret").replace("{generation}", "1");
         for method in methods.as_object().expect("methods").keys() {
             let body = match (method.as_str(), path.as_str()) {

@@ -25,6 +25,8 @@ mod trust;
 mod store;
 /// The history of registers, and rollback.
 mod history;
+/// Staged rollouts through the library and HTTP.
+mod rollouts;
 /// Limits on the size of the store.
 mod capacity;
 /// Service instances and Prometheus service discovery.

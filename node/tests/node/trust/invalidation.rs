@@ -83,7 +83,7 @@ impl Walker<'_> {
     async fn open_native_routes(&mut self) -> Option<()> {
         let document = request(&self.server.node, "GET", "/api/v1/openapi.json", &[], "").await.json();
         for (pattern, operations) in document["paths"].as_object().expect("paths") {
-            let path = pattern.replace("{key}", "held").replace("{name}", "held");
+            let path = pattern.replace("{key}", "held").replace("{name}", "held").replace("{id}", "held");
             let path = path.replace("{node}", "held").replace("{generation}", "1");
             for (method, operation) in operations.as_object().expect("operations") {
                 let body = match path.as_str() {

@@ -65,6 +65,9 @@ fn needed(method: &str, path: &str) -> Option<Role> {
         ("GET", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
         | ("DELETE", "/api/v1/history/keys/secret" | "/api/v1/history/changes")
         | ("POST", "/api/v1/rollback" | "/api/v1/rollback/keys/secret") => Role::Admin,
+        ("GET", "/api/v1/rollouts" | "/api/v1/rollouts/secret")
+        | ("PUT" | "DELETE", "/api/v1/consumers/secret") => Role::Read,
+        ("POST" | "DELETE", "/api/v1/rollouts/secret") => Role::Write,
         other => panic!("{other:?} is a new route: add its required role here"),
     })
 }

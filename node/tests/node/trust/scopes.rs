@@ -137,6 +137,8 @@ fn names(entries: &Value) -> Vec<&str> {
 enum Expected {
     /// The route accepts the given key, with the given body, and refuses keys outside the scope.
     Keyed(&'static str, &'static str),
+    /// The route responds with this status to an empty object for a key in the scope, and refuses other keys.
+    KeyedStatus(u16),
     /// The route responds with this status.
     Status(u16),
     Stream,
@@ -159,6 +161,12 @@ fn expected(method: &str, route: &str) -> Expected {
             "members" | "services" | "prometheus/targets" | "owners/{key}" | "seen/{node}/{generation}",
         ) => Expected::Status(200),
         ("GET", "watch/services") => Expected::Status(426),
+        ("GET", "rollouts") => Expected::Status(200),
+        ("GET" | "DELETE", "rollouts/{key}") => Expected::KeyedStatus(404),
+        ("POST", "rollouts/{key}") => Expected::KeyedStatus(422),
+        // The tests of rollouts check what a consumer with a valid body receives.
+        ("PUT", "consumers/{id}") => Expected::Status(415),
+        ("DELETE", "consumers/{id}") => Expected::Status(204),
         ("GET", "dns") => Expected::Status(404),
         ("GET", "watch" | "watch/cluster" | "watch/owners/{key}") => Expected::Stream,
         _ => Expected::Refused,
@@ -166,7 +174,12 @@ fn expected(method: &str, route: &str) -> Expected {
 }
 
 fn fill(route: &str, key: &str) -> String {
-    route.replace("{key}", key).replace("{name}", key).replace("{node}", "n02").replace("{generation}", "1")
+    route
+        .replace("{key}", key)
+        .replace("{name}", key)
+        .replace("{id}", "c")
+        .replace("{node}", "n02")
+        .replace("{generation}", "1")
 }
 
 #[tokio::test]
@@ -192,6 +205,14 @@ async fn every_documented_route_enforces_the_scope() {
                             let response = fixture.send(&method, &fill(path, key), condition, body).await;
                             check_problem(&response, 403, "scope", "'app/' or 'web/'");
                         }
+                    }
+                }
+                Expected::KeyedStatus(status) => {
+                    let response = fixture.send(&method, &fill(path, "app/a"), &[], "{}").await;
+                    assert_eq!(response.status, status, "{method} {path}: {response:?}");
+                    for key in OUTSIDE_PATHS {
+                        let response = fixture.send(&method, &fill(path, key), &[], "{}").await;
+                        check_problem(&response, 403, "scope", "'app/' or 'web/'");
                     }
                 }
                 Expected::Status(status) => {
