@@ -24,12 +24,13 @@ fn main() -> ExitCode {
         args.partition(|argument| argument.starts_with("--"));
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let chosen: Option<(Draw, u64)> = match flags[..] {
+        _ if directories.len() > 1 => None,
         [] => Some((swarm::extended_scenario, 5_000)),
         ["--large"] => Some((|seed| swarm::large_scenario(seed).into(), 50)),
         ["--cuts"] => Some((|seed| swarm::cut_scenario(seed).into(), 200)),
         _ => None,
     };
-    let Some((draw, tell_every)) = chosen.filter(|_| directories.len() <= 1) else {
+    let Some((draw, progress_interval)) = chosen else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
@@ -37,7 +38,7 @@ fn main() -> ExitCode {
     let started = Instant::now();
     let (mut failed, mut settled, mut events) = (0, 0, 0);
     for seed in first..end {
-        if seed > first && (seed - first).is_multiple_of(tell_every) {
+        if seed > first && (seed - first).is_multiple_of(progress_interval) {
             println!("{} seeds, {failed} failed, {:?}", seed - first, started.elapsed());
         }
         let scenario = draw(seed);

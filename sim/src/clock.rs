@@ -11,31 +11,31 @@ pub(crate) const START: Instant = Instant::from_micros(1_700_000_000_000_000);
 
 const MILLION: u128 = 1_000_000;
 
-/// A clock that read `showed` at the simulated time `since` and has drifted by `ppm` since then.
+/// A clock that read `initial_reading` at the simulated time `since` and has drifted by `ppm` since then.
 #[derive(Debug, Clone, Copy)]
-struct Pace {
+struct DriftingClock {
     since: Instant,
-    showed: Instant,
+    initial_reading: Instant,
     ppm: i32,
 }
 
-impl Pace {
+impl DriftingClock {
     fn rate(self) -> u128 {
         (1_000_000 + i64::from(self.ppm)).unsigned_abs().into()
     }
 
-    fn shows(self, at: Instant) -> Instant {
+    fn reading_at(self, at: Instant) -> Instant {
         let passed = at.since(self.since).as_micros();
         let passed = match self.ppm {
             0 => passed,
             _ => (u128::from(passed) * self.rate() / MILLION) as u64,
         };
-        Instant::from_micros(self.showed.as_micros() + passed)
+        Instant::from_micros(self.initial_reading.as_micros() + passed)
     }
 
-    /// Returns the earliest simulated time at which the clock reads at least `shows`.
-    fn when(self, shows: Instant) -> Instant {
-        let ahead = shows.since(self.showed).as_micros();
+    /// Returns the earliest simulated time at which the clock reads at least `reading_at`.
+    fn simulated_time_of(self, reading: Instant) -> Instant {
+        let ahead = reading.since(self.initial_reading).as_micros();
         let ahead = match self.ppm {
             0 => ahead,
             _ => (u128::from(ahead) * MILLION).div_ceil(self.rate()).min(u64::MAX.into()) as u64,
@@ -44,31 +44,31 @@ impl Pace {
     }
 }
 
-/// The clock of a machine. The `at` arguments and the result of `when` are in simulated time.
+/// The clock of a machine. The `at` arguments and the result of `simulated_time_of` are in simulated time.
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {
-    machine: Pace,
+    machine: DriftingClock,
     /// The clock that the node's process reads. It is copied from the machine's clock when the process
     /// starts, and never moves backwards.
-    process: Pace,
+    process: DriftingClock,
 }
 
 impl Default for Clock {
     fn default() -> Self {
-        let right = Pace { since: Instant::ZERO, showed: START, ppm: 0 };
-        Self { machine: right, process: right }
+        let accurate = DriftingClock { since: Instant::ZERO, initial_reading: START, ppm: 0 };
+        Self { machine: accurate, process: accurate }
     }
 }
 
 impl Clock {
     /// Returns the time that the process sees at the simulated time `at`.
     pub(crate) fn now(&self, at: Instant) -> Instant {
-        self.process.shows(at)
+        self.process.reading_at(at)
     }
 
-    /// Returns the earliest simulated time at which the process's clock reads at least `shows`.
-    pub(crate) fn when(&self, shows: Instant) -> Instant {
-        self.process.when(shows)
+    /// Returns the earliest simulated time at which the process's clock reads at least `reading_at`.
+    pub(crate) fn simulated_time_of(&self, reading: Instant) -> Instant {
+        self.process.simulated_time_of(reading)
     }
 
     /// Initialises the clock of a new process from the machine's clock.
@@ -79,10 +79,10 @@ impl Clock {
     /// Sets the machine's clock to the true time plus `ahead_us`. The process follows a forward jump, but
     /// ignores a backward jump and keeps counting from its current time.
     pub(crate) fn set(&mut self, ahead_us: i64, at: Instant) {
-        let right = START.as_micros() + at.as_micros();
-        let showed = Instant::from_micros(right.saturating_add_signed(ahead_us));
-        self.machine = Pace { since: at, showed, ppm: self.machine.ppm };
-        if showed > self.now(at) {
+        let accurate = START.as_micros() + at.as_micros();
+        let initial_reading = Instant::from_micros(accurate.saturating_add_signed(ahead_us));
+        self.machine = DriftingClock { since: at, initial_reading, ppm: self.machine.ppm };
+        if initial_reading > self.now(at) {
             self.process = self.machine;
         }
     }
@@ -90,15 +90,15 @@ impl Clock {
     /// Makes the clock run `ppm` parts per million too fast, starting at `at`.
     pub(crate) fn drift(&mut self, ppm: i32, at: Instant) {
         for pace in [&mut self.machine, &mut self.process] {
-            *pace = Pace { since: at, showed: pace.shows(at), ppm };
+            *pace = DriftingClock { since: at, initial_reading: pace.reading_at(at), ppm };
         }
     }
 
     /// Returns the offset of the machine's clock from the true time in microseconds, and its drift in parts
     /// per million.
     pub(crate) fn error(&self, at: Instant) -> (i64, i32) {
-        let right = (START.as_micros() + at.as_micros()) as i64;
-        (self.machine.shows(at).as_micros() as i64 - right, self.machine.ppm)
+        let accurate = (START.as_micros() + at.as_micros()) as i64;
+        (self.machine.reading_at(at).as_micros() as i64 - accurate, self.machine.ppm)
     }
 }
 
@@ -113,22 +113,22 @@ mod tests {
         Instant::ZERO + Duration::from_secs(secs)
     }
 
-    fn right(at: Instant) -> Instant {
+    fn accurate(at: Instant) -> Instant {
         START + at.since(Instant::ZERO)
     }
 
     #[test]
     fn process_follows_forward_jumps_and_ignores_backward_jumps_until_restart() {
         let mut clock = Clock::default();
-        assert_eq!(clock.now(at(3)), right(at(3)));
+        assert_eq!(clock.now(at(3)), accurate(at(3)));
         clock.set(3_600 * SECOND, at(10));
-        assert_eq!(clock.now(at(10)), right(at(3_610)));
+        assert_eq!(clock.now(at(10)), accurate(at(3_610)));
         clock.set(-60 * SECOND, at(20));
-        assert_eq!(clock.now(at(20)), right(at(3_620)), "the process clock must not jump backwards");
-        assert_eq!(clock.now(at(21)), right(at(3_621)), "the process clock must keep running");
+        assert_eq!(clock.now(at(20)), accurate(at(3_620)), "the process clock must not jump backwards");
+        assert_eq!(clock.now(at(21)), accurate(at(3_621)), "the process clock must keep running");
         assert_eq!(clock.error(at(21)), (-60 * SECOND, 0));
         clock.start();
-        assert_eq!(clock.now(at(100)), right(at(40)));
+        assert_eq!(clock.now(at(100)), accurate(at(40)));
     }
 
     #[test]
@@ -137,8 +137,8 @@ mod tests {
             let mut clock = Clock::default();
             clock.drift(ppm, at(5));
             for ahead in [0, 1, 2, 3, 999, 1_000_003, 86_400_000_000] {
-                let deadline = right(at(5)) + Duration::from_micros(ahead);
-                let when = clock.when(deadline);
+                let deadline = accurate(at(5)) + Duration::from_micros(ahead);
+                let when = clock.simulated_time_of(deadline);
                 assert!(clock.now(when) >= deadline, "{ppm} ppm, {ahead} us");
                 let before = when - Duration::from_micros(1);
                 assert!(
@@ -153,10 +153,10 @@ mod tests {
     fn changing_the_drift_keeps_the_clock_continuous() {
         let mut clock = Clock::default();
         clock.drift(100_000, at(0));
-        assert_eq!(clock.now(at(100)), right(at(110)));
+        assert_eq!(clock.now(at(100)), accurate(at(110)));
         clock.drift(-500_000, at(100));
-        assert_eq!(clock.now(at(100)), right(at(110)));
-        assert_eq!(clock.now(at(200)), right(at(160)));
+        assert_eq!(clock.now(at(100)), accurate(at(110)));
+        assert_eq!(clock.now(at(200)), accurate(at(160)));
         assert_eq!(clock.error(at(200)), (-40 * SECOND, -500_000));
     }
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 const COMMIT_EVERY: Duration = Duration::from_millis(100);
 
 /// Duration of a commit, modelled on a flush of a slow disk.
-const COMMIT_TAKES: Duration = Duration::from_millis(20);
+const COMMIT_DURATION: Duration = Duration::from_millis(20);
 
 /// The data that a node writes in one commit.
 #[derive(Debug, Clone)]
@@ -39,7 +39,7 @@ pub struct Journal {
     /// Whether the last commit was still in progress when the power failed.
     pub is_torn: bool,
     /// The store that the node recovered when it started.
-    start: Store,
+    initial_store: Store,
     contacts: Vec<Address>,
     /// Simulated time at which the last periodic commit started.
     committed_at: Instant,
@@ -68,7 +68,7 @@ pub type Storage = fn(&Journal, Writer, Limits) -> Found;
 /// A [`Storage`] function for a reliable disk, which preserves every completed commit.
 pub fn honest(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let contacts = journal.finished().last().map_or(&journal.contacts, |commit| &commit.contacts).clone();
-    Found { contacts, ..Found::new(journal.promised(writer, limits)) }
+    Found { contacts, ..Found::new(journal.committed_store(writer, limits)) }
 }
 
 impl Found {
@@ -81,7 +81,7 @@ impl Found {
 impl Journal {
     /// Creates an empty journal for a node that has just started with the data in `found`.
     pub(crate) fn new(seed: u64, found: Found, now: Instant) -> Self {
-        let Found { store: start, contacts, image, .. } = found;
+        let Found { store: initial_store, contacts, image, .. } = found;
         let (power_failed, is_torn) = (false, false);
         Self {
             seed,
@@ -89,7 +89,7 @@ impl Journal {
             commits: Vec::new(),
             power_failed,
             is_torn,
-            start,
+            initial_store,
             contacts,
             committed_at: now,
             next_at: now,
@@ -102,12 +102,12 @@ impl Journal {
     }
 
     /// Returns the store that the disk must preserve: the initial store with all completed commits applied.
-    pub(crate) fn promised(&self, writer: Writer, limits: Limits) -> Store {
-        let mut start = self.start.clone();
-        start.forget_saved();
+    pub(crate) fn committed_store(&self, writer: Writer, limits: Limits) -> Store {
+        let mut initial_store = self.initial_store.clone();
+        initial_store.forget_saved();
         let mut disk = BTreeMap::new();
         let commits = self.finished().iter().flat_map(|commit| commit.changes.iter().cloned());
-        for Saved { key, value } in start.save().into_iter().chain(commits) {
+        for Saved { key, value } in initial_store.save().into_iter().chain(commits) {
             match value {
                 Some(value) => disk.insert(key, value),
                 None => disk.remove(&key),
@@ -118,7 +118,7 @@ impl Journal {
 
     /// Performs the periodic commit if it is due. Call this before the engine handles an event, so that the
     /// commit contains only earlier changes.
-    pub(crate) fn catch_up(&mut self, engine: &mut Engine<Store>, now: Instant) {
+    pub(crate) fn commit_if_due(&mut self, engine: &mut Engine<Store>, now: Instant) {
         if now >= self.next_at {
             let changes = engine.save();
             // Commit only if the store has changed, because computing the peer addresses scans all members. A
@@ -141,9 +141,9 @@ impl Journal {
     }
 
     /// Records a power failure. If the last commit was still in progress, it is marked as torn (incomplete).
-    pub(crate) fn fail(&mut self, engine: &mut Engine<Store>, now: Instant) {
-        self.catch_up(engine, now);
+    pub(crate) fn record_power_failure(&mut self, engine: &mut Engine<Store>, now: Instant) {
+        self.commit_if_due(engine, now);
         self.power_failed = true;
-        self.is_torn = !self.commits.is_empty() && now < self.committed_at + COMMIT_TAKES;
+        self.is_torn = !self.commits.is_empty() && now < self.committed_at + COMMIT_DURATION;
     }
 }

@@ -79,15 +79,15 @@ pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
     let mut sim = Sim::new(config.scenario())?;
     sim.keep_trace(0);
     sim.set_hashing(false);
-    let mut dice = Rng::new(hash::part("failures", &[config.seed]));
+    let mut rng = Rng::new(hash::part("failures", &[config.seed]));
     settle(&mut sim);
     for _ in 0..config.warm_up {
-        let node = dice.below(config.nodes.into()) as u32;
+        let node = rng.below(config.nodes.into()) as u32;
         broadcast(&mut sim, node, config.gap_us);
     }
     let failed = (u64::from(config.nodes) * u64::from(config.failed_percent.min(100)) / 100) as u32;
     let failed = failed.min(config.nodes - 1);
-    for node in dice.sample(config.nodes, failed) {
+    for node in rng.sample(config.nodes, failed) {
         sim.apply(Act::Crash { node }).expect("each node crashes once");
     }
     let mut last_ms = 0.0;
@@ -95,7 +95,7 @@ pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
         let turns = 0..config.broadcasts;
         let reached = turns.map(|_| {
             let up: Vec<u32> = sim.iter().filter(|node| node.up).map(|node| node.index).collect();
-            let node = up[dice.below(up.len() as u64) as usize];
+            let node = up[rng.below(up.len() as u64) as usize];
             let heard = broadcast(sim, node, config.gap_us);
             last_ms = heard.last_us as f64 / 1_000.0;
             f64::from(heard.nodes) / up.len() as f64

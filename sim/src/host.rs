@@ -19,7 +19,7 @@ pub(crate) const BACKLOG_MAX: u32 = 128;
 
 /// An item queued for a paused or slow process.
 #[derive(Debug, Clone)]
-pub(crate) enum Waiting {
+pub(crate) enum QueuedInput {
     /// An incoming connection request.
     Dialed { link: u64 },
     /// A received frame, and the ID by which the receiving engine knows the link that carried it.
@@ -95,7 +95,7 @@ pub(crate) struct Host {
     /// Maps each link ID of the engine to the link's number in the simulated network and this host's end of
     /// it (0 if it dialled, 1 if it accepted).
     pub(crate) links: Map<LinkId, (u64, u8)>,
-    accepted: u64,
+    accepted_links: u64,
     /// The commits of the running node. Used only in runs with power failures.
     pub(crate) journal: Option<Journal>,
     /// The data that the node left on disk when it stopped.
@@ -104,16 +104,16 @@ pub(crate) struct Host {
     pub(crate) backup: Option<Disk>,
     /// If the node last stopped because of a power failure, the store as of its last completed commit. The
     /// disk must have preserved these writes.
-    pub(crate) promised: Option<Store>,
+    pub(crate) committed_store: Option<Store>,
     /// Peer addresses that the node recovered from its disk.
     pub(crate) contacts: Vec<Address>,
     /// Whether `disk` was restored from `backup`.
-    pub(crate) restored: bool,
+    pub(crate) is_from_backup: bool,
     /// The generation in which the node last started with an empty disk or from a backup. It has kept its
     /// data across all restarts since then.
     pub(crate) data_since: Generation,
     /// Number of restarts at a new address.
-    pub(crate) moves: u32,
+    pub(crate) address_changes: u32,
     pub(crate) clock: Clock,
     /// Whether the process is paused.
     pub(crate) paused: bool,
@@ -124,7 +124,7 @@ pub(crate) struct Host {
     /// Time for which each input is queued before the engine handles it. Zero unless the node is slow.
     pub(crate) delay: Duration,
     /// Queued inputs with their due times, in arrival order.
-    pub(crate) inbox: VecDeque<(Instant, Waiting)>,
+    pub(crate) inbox: VecDeque<(Instant, QueuedInput)>,
     /// Number of connection requests in `inbox`.
     pub(crate) backlog: u32,
     /// Whether the engine's timer has fired and the resulting `Input::Timeout` is still queued in `inbox`.
@@ -146,15 +146,15 @@ impl Host {
             engine: None,
             generation: Generation(0),
             links: Map::new(),
-            accepted: 0,
+            accepted_links: 0,
             journal: None,
             disk: None,
             backup: None,
-            promised: None,
+            committed_store: None,
             contacts: Vec::new(),
-            restored: false,
+            is_from_backup: false,
             data_since: Generation(0),
-            moves: 0,
+            address_changes: 0,
             clock: Clock::default(),
             paused: false,
             is_outbound_only: false,
@@ -172,19 +172,19 @@ impl Host {
 
     /// Allocates an ID for an incoming link.
     pub(crate) fn next_accepted(&mut self) -> LinkId {
-        self.accepted += 1;
-        LinkId::Accepted(self.accepted)
+        self.accepted_links += 1;
+        LinkId::Accepted(self.accepted_links)
     }
 
     /// Returns `true` if inputs are handled immediately instead of being queued.
-    pub(crate) fn is_prompt(&self) -> bool {
+    pub(crate) fn handles_input_immediately(&self) -> bool {
         self.engine.is_none()
             || (self.inbox.is_empty() && !self.paused && !self.shares_cpu && self.delay.is_zero())
     }
 
     /// Queues an input for a paused or slow process, and returns the time at which it is due to be handled.
     /// That time is never earlier than the due time of the previous input.
-    pub(crate) fn wait(&mut self, waiting: Waiting, now: Instant) -> Instant {
+    pub(crate) fn queue_input(&mut self, waiting: QueuedInput, now: Instant) -> Instant {
         let last = self.inbox.back().map_or(now, |(due, _)| *due);
         let due = last.max(now + self.delay);
         self.inbox.push_back((due, waiting));
@@ -192,7 +192,7 @@ impl Host {
     }
 
     /// Removes and returns the first queued item if it is due and the process is not paused.
-    pub(crate) fn take_due(&mut self, now: Instant) -> Option<Waiting> {
+    pub(crate) fn take_due(&mut self, now: Instant) -> Option<QueuedInput> {
         let due = !self.paused && self.inbox.front().is_some_and(|(due, _)| *due <= now);
         due.then(|| self.inbox.pop_front()).flatten().map(|(_, waiting)| waiting)
     }
@@ -212,9 +212,9 @@ impl Host {
     }
 
     /// Commits the node's changes to its simulated disk if a periodic commit is due.
-    pub(crate) fn catch_up(&mut self, now: Instant) {
+    pub(crate) fn commit_if_due(&mut self, now: Instant) {
         if let (Some(journal), Some(engine)) = (&mut self.journal, &mut self.engine) {
-            journal.catch_up(engine, now);
+            journal.commit_if_due(engine, now);
         }
     }
 
@@ -223,7 +223,7 @@ impl Host {
         self.disk = self.copy_disk();
         self.engine = None;
         self.journal = None;
-        self.restored = false;
+        self.is_from_backup = false;
         self.paused = false;
         self.timed_out = false;
         self.timer_at = None;

@@ -76,9 +76,9 @@ impl Latency {
                 let (median, p99) = (median_us.as_micros(), p99_us.as_micros());
                 let draw = rng.below(STEPS);
                 if draw < STEPS / 2 {
-                    median * between(&BELOW_MEDIAN, draw) / 1_000
+                    median * interpolate(&BELOW_MEDIAN, draw) / 1_000
                 } else {
-                    median + p99.saturating_sub(median) * between(&ABOVE_MEDIAN, draw) / 1_000
+                    median + p99.saturating_sub(median) * interpolate(&ABOVE_MEDIAN, draw) / 1_000
                 }
             }
         };
@@ -107,7 +107,7 @@ impl Latency {
     }
 
     /// Returns an error message if the parameters are invalid.
-    pub(crate) fn invalid(self) -> Option<&'static str> {
+    pub(crate) fn validation_error(self) -> Option<&'static str> {
         let (low, high) = match self {
             Self::Fixed(span) => (span, span),
             Self::Uniform { min_us, max_us } => (min_us, max_us),
@@ -122,7 +122,7 @@ impl Latency {
 }
 
 /// Interpolates linearly between the two points that surround `draw`.
-fn between(points: &[(u64, u64)], draw: u64) -> u64 {
+fn interpolate(points: &[(u64, u64)], draw: u64) -> u64 {
     let after = points.iter().position(|&(at, _)| at > draw).unwrap_or(points.len() - 1).max(1);
     let ((x0, y0), (x1, y1)) = (points[after - 1], points[after]);
     y0 + (y1 - y0) * (draw.min(x1) - x0) / (x1 - x0)

@@ -25,7 +25,7 @@ pub(crate) enum Scheduled {
     /// A slow or resumed node handles those of its queued inputs that are due.
     Inbox { node: u32 },
     /// A flapping link is cut or restored, or a node under churn crashes or restarts.
-    Turn { plan: u32 },
+    Toggle { plan: u32 },
     /// An action of the scenario is due.
     Act { index: u32 },
     /// A condition of the scenario is due.
@@ -80,7 +80,7 @@ impl Queue {
     }
 
     /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
-    pub(crate) fn next_but_acts(&self) -> Option<Instant> {
+    pub(crate) fn next_event_before_acts(&self) -> Option<Instant> {
         let Reverse((at, rank, _, _)) = self.heap.peek()?;
         (*rank != RANK_ACT).then_some(*at)
     }

@@ -82,7 +82,7 @@ struct Shrinker<F> {
 impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     /// Runs a candidate scenario. If it violates the same property as the original scenario, keeps it as the
     /// best result so far and returns `true`.
-    fn try_one(&mut self, candidate: Scenario) -> bool {
+    fn try_candidate(&mut self, candidate: Scenario) -> bool {
         if candidate == self.best || self.runs >= self.runs_max {
             return false;
         }
@@ -100,7 +100,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         let until_us = self.violation.at_us;
         let mut candidate = Scenario { until_us, ..self.best.clone() };
         candidate.acts.retain(|timed| timed.at_us <= until_us);
-        self.try_one(candidate);
+        self.try_candidate(candidate);
     }
 
     /// Tries to remove actions in chunks of decreasing size.
@@ -112,7 +112,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
                 let mut candidate = self.best.clone();
                 let upto = (from + chunk).min(candidate.acts.len());
                 candidate.acts.drain(from..upto);
-                if !self.try_one(candidate) {
+                if !self.try_candidate(candidate) {
                     from += chunk;
                 }
             }
@@ -124,7 +124,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     fn drop_nodes(&mut self) {
         for node in (0..self.best.nodes).rev() {
             if self.best.nodes > 1 {
-                self.try_one(without(&self.best, node));
+                self.try_candidate(without_node(&self.best, node));
             }
         }
     }
@@ -146,9 +146,9 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
                     set(network, plain);
                 }
             }
-            self.try_one(candidate);
+            self.try_candidate(candidate);
         }
-        self.try_one(Scenario { start: Start::Known, ..self.best.clone() });
+        self.try_candidate(Scenario { start: Start::Known, ..self.best.clone() });
         let defaults = Tuning::default();
         let settings: [fn(&mut Tuning, Tuning); 10] = [
             |tuning, defaults| tuning.limiter = defaults.limiter,
@@ -178,7 +178,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
                     set(tuning, defaults);
                 }
             }
-            self.try_one(candidate);
+            self.try_candidate(candidate);
         }
     }
 
@@ -195,37 +195,37 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
                     timed.at_us = Duration::from_micros(timed.at_us.as_micros() - cut);
                 }
                 candidate.until_us = Duration::from_micros(candidate.until_us.as_micros() - cut);
-                self.try_one(candidate);
+                self.try_candidate(candidate);
             }
         }
     }
 }
 
-/// Returns the scenario without the node `gone` and its actions. Higher node indices are decremented.
-fn without(scenario: &Scenario, gone: u32) -> Scenario {
+/// Returns the scenario without the node `removed` and its actions. Higher node indices are decremented.
+fn without_node(scenario: &Scenario, removed: u32) -> Scenario {
     let mut smaller = scenario.clone();
     smaller.nodes -= 1;
-    smaller.acts.retain_mut(|timed| renumber(&mut timed.act, gone));
+    smaller.acts.retain_mut(|timed| renumber(&mut timed.act, removed));
     smaller
 }
 
-/// Adjusts an action for the removal of the node `gone`. Returns `false` if the action must be removed too.
-fn renumber(act: &mut Act, gone: u32) -> bool {
+/// Adjusts an action for the removal of the node `removed`. Returns `false` if the action must be removed too.
+fn renumber(act: &mut Act, removed: u32) -> bool {
     if let Act::Partition { groups } = act {
-        groups.iter_mut().for_each(|group| group.retain(|node| *node != gone));
+        groups.iter_mut().for_each(|group| group.retain(|node| *node != removed));
         groups.retain(|group| !group.is_empty());
     }
     if let Act::Churn { nodes, .. } = act {
         let all = nodes.is_empty();
-        nodes.retain(|node| *node != gone);
+        nodes.retain(|node| *node != removed);
         if nodes.is_empty() && !all {
             return false;
         }
     }
     let mut stays = true;
-    act.each_node(|node| {
-        stays &= *node != gone;
-        *node -= u32::from(*node > gone);
+    act.for_each_node(|node| {
+        stays &= *node != removed;
+        *node -= u32::from(*node > removed);
     });
     stays
 }

@@ -137,10 +137,10 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     }
     sim.keep_trace(0);
     sim.set_hashing(false);
-    let mut dice = Rng::new(hash::part("spread", &[config.seed]));
-    sim.run_until(sim.now() + config.until_change(&mut dice), u32::MAX);
+    let mut rng = Rng::new(hash::part("spread", &[config.seed]));
+    sim.run_until(sim.now() + config.until_change(&mut rng), u32::MAX);
 
-    let node = dice.below(u64::from(config.nodes)) as u32;
+    let node = rng.below(u64::from(config.nodes)) as u32;
     let before = Traffic::of(&sim);
     let change = Act::Set { node, key: "rumor".into(), value: true.into() };
     sim.apply(change).expect("no node crashes in this experiment, and the value is valid");
@@ -170,7 +170,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
 
     let spent = Traffic::of(&sim);
     let took = all_informed.map(|(at, _)| at.since(changed_at).as_micros());
-    let in_rounds = took.filter(|_| config.strategy == Strategy::Random);
+    let in_rounds = if config.strategy == Strategy::Random { took } else { None };
     Ok(SpreadResult {
         nodes: config.nodes,
         strategy: config.strategy,
@@ -222,12 +222,12 @@ impl SpreadConfig {
 
     /// Returns how long the cluster runs before the measured write. This allows for at least two gossip
     /// rounds, and for all handshakes to complete.
-    fn until_change(&self, dice: &mut Rng) -> Duration {
+    fn until_change(&self, rng: &mut Rng) -> Duration {
         let interval = self.interval_us.as_micros();
         let settled = (2 * interval).max(20 * self.latency_us.as_micros()).next_multiple_of(interval);
         let offset = match self.strategy {
             Strategy::Random => interval - 1,
-            Strategy::Tree | Strategy::Hybrid | Strategy::Plumtree => dice.below(interval),
+            Strategy::Tree | Strategy::Hybrid | Strategy::Plumtree => rng.below(interval),
         };
         Duration::from_micros(settled + offset)
     }

@@ -108,9 +108,9 @@ pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
     let mut sim = Sim::new(config.scenario())?;
     sim.keep_trace(0);
     sim.set_hashing(false);
-    let mut dice = Rng::new(hash::part("steady", &[config.seed]));
+    let mut rng = Rng::new(hash::part("steady", &[config.seed]));
     settle(&mut sim);
-    let one = dice.below(config.nodes.into()) as u32;
+    let one = rng.below(config.nodes.into()) as u32;
     let mut measured = Vec::new();
     let mut before = Traffic::default();
     for turn in 0..config.warm_up + config.broadcasts {
@@ -119,7 +119,7 @@ pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
         }
         let node = match config.senders {
             Senders::One => one,
-            Senders::Random => dice.below(config.nodes.into()) as u32,
+            Senders::Random => rng.below(config.nodes.into()) as u32,
         };
         let heard = broadcast(&mut sim, node, config.gap_us);
         if turn >= config.warm_up {
@@ -189,13 +189,13 @@ impl SteadyConfig {
             announcements: per_broadcast(spent.of_kinds(&[MessageKind::Announce]).messages),
             grafts: per_broadcast(spent.of_kinds(&[MessageKind::Graft]).messages),
             prunes: per_broadcast(spent.of_kinds(&[MessageKind::Prune]).messages),
-            bytes: per_broadcast(spent.of_kinds(&CAUSED).bytes),
+            bytes: per_broadcast(spent.of_kinds(&WRITE_MESSAGE_KINDS).bytes),
         }
     }
 }
 
 /// The message kinds that writes add to the traffic of an idle cluster.
-pub(crate) const CAUSED: [MessageKind; 6] = [
+pub(crate) const WRITE_MESSAGE_KINDS: [MessageKind; 6] = [
     MessageKind::Rumor,
     MessageKind::Delta,
     MessageKind::Digest,

@@ -7,15 +7,15 @@ use std::collections::VecDeque;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Default number of trace records that are retained. This is about one simulated second for 1,000 nodes.
-pub(crate) const KEPT_DEFAULT: u32 = 20_000;
+pub(crate) const RECORDS_MAX_DEFAULT: u32 = 20_000;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Tracer {
     hash: u64,
     hashing: bool,
-    kept: VecDeque<TraceRecord>,
-    kept_max: u32,
-    skipped: u64,
+    records: VecDeque<TraceRecord>,
+    records_max: u32,
+    skipped_records: u64,
     buffer: Vec<u8>,
 }
 
@@ -24,9 +24,9 @@ impl Default for Tracer {
         Self {
             hash: 0,
             hashing: true,
-            kept: VecDeque::new(),
-            kept_max: KEPT_DEFAULT,
-            skipped: 0,
+            records: VecDeque::new(),
+            records_max: RECORDS_MAX_DEFAULT,
+            skipped_records: 0,
             buffer: Vec::new(),
         }
     }
@@ -41,14 +41,14 @@ impl Tracer {
             self.buffer = postcard::to_extend(&record, bytes).expect("trace records always encode");
             self.hash = xxh3_64_with_seed(&self.buffer, self.hash);
         }
-        if self.kept_max == 0 {
+        if self.records_max == 0 {
             return;
         }
-        if self.kept.len() as u32 >= self.kept_max {
-            self.kept.pop_front();
-            self.skipped += 1;
+        if self.records.len() as u32 >= self.records_max {
+            self.records.pop_front();
+            self.skipped_records += 1;
         }
-        self.kept.push_back(record);
+        self.records.push_back(record);
     }
 
     /// Returns the chained hash: each record is hashed with the hash of the preceding records as the seed.
@@ -61,22 +61,22 @@ impl Tracer {
     }
 
     pub(crate) fn keep(&mut self, records_max: u32) {
-        self.kept_max = records_max;
-        while self.kept.len() as u32 > records_max {
-            self.kept.pop_front();
-            self.skipped += u64::from(records_max > 0);
+        self.records_max = records_max;
+        while self.records.len() as u32 > records_max {
+            self.records.pop_front();
+            self.skipped_records += u64::from(records_max > 0);
         }
     }
 
     pub(crate) fn take(&mut self) -> Vec<TraceRecord> {
-        let skipped = core::mem::take(&mut self.skipped);
-        let first = self.kept.front().map(|record| record.at);
-        let note = first.filter(|_| skipped > 0).map(|at| TraceRecord {
-            at,
-            node: None,
-            event: TraceEvent::Skipped(skipped),
-        });
-        note.into_iter().chain(self.kept.drain(..)).collect()
+        let skipped_records = core::mem::take(&mut self.skipped_records);
+        if skipped_records > 0
+            && let Some(first) = self.records.front()
+        {
+            let note = TraceRecord { at: first.at, node: None, event: TraceEvent::Skipped(skipped_records) };
+            self.records.push_front(note);
+        }
+        self.records.drain(..).collect()
     }
 }
 
@@ -94,10 +94,10 @@ mod tests {
             }
         }
         assert_eq!(small.hash(), large.hash());
-        let kept = small.take();
-        assert_eq!(kept[0].event, TraceEvent::Skipped(7));
-        assert_eq!(kept[0].at, Instant::from_micros(7));
-        assert_eq!(kept.len(), 4);
+        let records = small.take();
+        assert_eq!(records[0].event, TraceEvent::Skipped(7));
+        assert_eq!(records[0].at, Instant::from_micros(7));
+        assert_eq!(records.len(), 4);
         assert!(small.take().is_empty(), "records are returned only once");
         assert_eq!(large.take().len(), 10);
     }

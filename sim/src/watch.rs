@@ -41,15 +41,22 @@ pub struct Watch {
     learned: Vec<Option<Learned>>,
     /// Entries of `learned` that were replaced because the node lost its data and received the write again.
     /// Each is paired with the node's index, oldest first.
-    earlier: Vec<(u32, Learned)>,
-    has: Vec<bool>,
+    replaced_deliveries: Vec<ReplacedDelivery>,
+    has_write: Vec<bool>,
     informed: u32,
     hops_max: u32,
 }
 
+#[derive(Debug, Clone)]
+struct ReplacedDelivery {
+    node: u32,
+    delivery: Learned,
+}
+
 impl Watch {
     pub(crate) fn new(
-        (number, key): (u64, &str),
+        number: u64,
+        key: &str,
         node: u32,
         engine: &Engine<Store>,
         now: Instant,
@@ -58,10 +65,10 @@ impl Watch {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
         let place = engine.state().place(&writer, sequence).cloned();
-        let (mut learned, mut has) = (vec![None; nodes as usize], vec![false; nodes as usize]);
+        let (mut learned, mut has_write) = (vec![None; nodes as usize], vec![false; nodes as usize]);
         learned[node as usize] = Some(Learned { at: now, hops: 0, from: node, by: None });
-        has[node as usize] = true;
-        let (key, earlier) = (key.into(), Vec::new());
+        has_write[node as usize] = true;
+        let (key, replaced_deliveries) = (key.into(), Vec::new());
         Self {
             number,
             node,
@@ -71,8 +78,8 @@ impl Watch {
             key,
             at: now,
             learned,
-            earlier,
-            has,
+            replaced_deliveries,
+            has_write,
             informed: 1,
             hops_max: 0,
         }
@@ -80,7 +87,10 @@ impl Watch {
 
     /// Returns how a node received the write, or `None` if the node does not have it.
     pub fn learned(&self, node: u32) -> Option<Learned> {
-        self.has.get(node as usize).filter(|has| **has).and_then(|_| self.learned[node as usize])
+        self.has_write
+            .get(node as usize)
+            .filter(|has_write| **has_write)
+            .and_then(|_| self.learned[node as usize])
     }
 
     /// Returns the nodes through which the write travelled from the writing node to `node`. Each element is a
@@ -93,10 +103,14 @@ impl Watch {
         let mut next = self.learned(node).map(|learned| (node, learned));
         while let Some((node, learned)) = next {
             path.push((node, learned));
-            let earlier = self.earlier.iter().copied().filter(|(sender, _)| *sender == learned.from);
-            let mut of_sender =
-                earlier.chain(self.learned[learned.from as usize].map(|it| (learned.from, it)));
-            next = of_sender.rfind(|(_, it)| it.hops < learned.hops && it.at <= learned.at);
+            let replaced_deliveries =
+                self.replaced_deliveries.iter().filter(|replaced| replaced.node == learned.from);
+            let mut of_sender = replaced_deliveries
+                .map(|replaced| replaced.delivery)
+                .chain(self.learned[learned.from as usize]);
+            let previous =
+                of_sender.rfind(|delivery| delivery.hops < learned.hops && delivery.at <= learned.at);
+            next = previous.map(|delivery| (learned.from, delivery));
         }
         path.reverse();
         path
@@ -114,7 +128,10 @@ impl Watch {
 
     /// Returns the result of [`Watch::learned`] for each node, in index order.
     pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
-        self.learned.iter().zip(&self.has).map(|(learned, has)| learned.filter(|_| *has))
+        self.learned
+            .iter()
+            .zip(&self.has_write)
+            .map(|(learned, has_write)| if *has_write { *learned } else { None })
     }
 
     /// Returns `true` if the engine's store reports that it has seen the write.
@@ -125,21 +142,23 @@ impl Watch {
 
     /// Records a delivery if `node` obtained the tracked write from the rumor or delta that it has just
     /// handled. Returns `true` if it did.
-    pub(crate) fn look(
+    pub(crate) fn record_delivery(
         &mut self,
         node: u32,
         from: u32,
-        by: (MessageKind, Cause),
+        kind: MessageKind,
+        cause: Cause,
         engine: &Engine<Store>,
         now: Instant,
     ) -> bool {
-        if self.has[node as usize] || !self.is_seen(engine) {
+        if self.has_write[node as usize] || !self.is_seen(engine) {
             return false;
         }
         let hops = self.learned[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
-        let before = self.learned[node as usize].replace(Learned { at: now, hops, from, by: Some(by) });
-        self.earlier.extend(before.map(|before| (node, before)));
-        self.has[node as usize] = true;
+        let before =
+            self.learned[node as usize].replace(Learned { at: now, hops, from, by: Some((kind, cause)) });
+        self.replaced_deliveries.extend(before.map(|delivery| ReplacedDelivery { node, delivery }));
+        self.has_write[node as usize] = true;
         self.informed += 1;
         self.hops_max = self.hops_max.max(hops);
         true
@@ -150,14 +169,14 @@ impl Watch {
     pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
             self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
-            self.has[node as usize] = true;
+            self.has_write[node as usize] = true;
             self.informed += 1;
         }
     }
 
     /// Removes a stopped node from the set of nodes that have the tracked write.
     pub(crate) fn forget(&mut self, node: u32) {
-        let had = std::mem::take(&mut self.has[node as usize]);
+        let had = std::mem::take(&mut self.has_write[node as usize]);
         self.informed -= u32::from(had);
     }
 }

@@ -12,8 +12,8 @@ use rumormill_sim::disk::{Found, Journal, honest};
 use rumormill_sim::{check_on, swarm};
 
 /// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
-fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let (mut dice, medium) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
+fn recover_from_disk(journal: &Journal, writer: Writer, limits: Limits) -> Found {
+    let (mut rng, medium) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
     medium.restore(journal.image.to_vec());
     let open = || Disk::open(medium.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;
@@ -21,7 +21,7 @@ fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
         disk.commit(commit.changes.clone(), &commit.contacts).expect("the power is on");
     }
     if journal.is_torn {
-        medium.fail_after(dice.below(20));
+        medium.fail_after(rng.below(20));
         let last = journal.commits.last().expect("a commit was in progress");
         let _ = disk.commit(last.changes.clone(), &last.contacts);
     }
@@ -40,9 +40,9 @@ fn real(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     Found { store: opened.store, contacts: opened.contacts, image, is_lost: false }
 }
 
-/// Replays a node's commits like `real`, and then flips one bit on the disk for every third seed.
-fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let found = real(journal, writer.clone(), limits);
+/// Replays a node's commits like `recover_from_disk`, and then flips one bit on the disk for every third seed.
+fn recover_with_bit_flip(journal: &Journal, writer: Writer, limits: Limits) -> Found {
+    let found = recover_from_disk(journal, writer.clone(), limits);
     let medium = FaultyDisk::new(journal.seed);
     medium.restore(found.image.to_vec());
     if !journal.seed.is_multiple_of(3) {
@@ -62,7 +62,7 @@ fn rotten(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 }
 
 /// A broken disk that acknowledges its last commit without storing it.
-fn forgetful(journal: &Journal, writer: Writer, limits: Limits) -> Found {
+fn recover_without_last_commit(journal: &Journal, writer: Writer, limits: Limits) -> Found {
     let mut journal = journal.clone();
     if journal.power_failed && journal.commits.len() > 1 {
         let last = journal.commits.len() - 1;
@@ -74,7 +74,7 @@ fn forgetful(journal: &Journal, writer: Writer, limits: Limits) -> Found {
 #[test]
 fn commits_survive_a_cluster_wide_power_failure() {
     for seed in seeds(100) {
-        let checked = check_on(&swarm::power_scenario(seed), real).expect("a valid scenario");
+        let checked = check_on(&swarm::power_scenario(seed), recover_from_disk).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
@@ -82,13 +82,15 @@ fn commits_survive_a_cluster_wide_power_failure() {
 #[test]
 fn cluster_survives_some_damaged_disks() {
     for seed in seeds(100) {
-        let checked = check_on(&swarm::power_scenario(seed), rotten).expect("a valid scenario");
+        let checked =
+            check_on(&swarm::power_scenario(seed), recover_with_bit_flip).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
 }
 
 #[test]
 fn checkers_detect_a_disk_that_loses_commits() {
-    let check = |seed| check_on(&swarm::power_scenario(seed), forgetful).expect("a valid scenario");
+    let check =
+        |seed| check_on(&swarm::power_scenario(seed), recover_without_last_commit).expect("a valid scenario");
     assert!((0..100).any(|seed| check(seed).violation.is_some()));
 }

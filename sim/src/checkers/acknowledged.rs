@@ -24,7 +24,10 @@ impl Checker for Acknowledged {
         let up = || view.sim.iter().filter(|node| node.up);
         for keeper in up() {
             for other in up() {
-                let lost = view.ledger.keeps(keeper.index).first_beyond(view.ledger.holds(other.index));
+                let lost = view
+                    .ledger
+                    .required_writes(keeper.index)
+                    .first_not_in(view.ledger.seen_writes(other.index));
                 if let Some(write) = lost {
                     let write = view.ledger.describe(write, view.sim);
                     return Err(format!("{} had {write}, but it is missing on {}", keeper.id, other.id));

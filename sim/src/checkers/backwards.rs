@@ -23,7 +23,7 @@ impl Checker for Backwards {
             let Some(engine) = node.engine else { continue };
             let members = engine.members();
             if *generation == node.generation {
-                went_back(last, members, !view.fault_history.is_faultless())
+                find_regression(last, members, !view.fault_history.is_faultless())
                     .map_or(Ok(()), |what| Err(format!("{} {what}", node.id)))?;
             }
             (*generation, *last) = (node.generation, members.clone());
@@ -32,7 +32,7 @@ impl Checker for Backwards {
     }
 }
 
-fn went_back(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String> {
+fn find_regression(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String> {
     last.iter().find_map(|was| match now.member(&was.id) {
         None => None,
         Some(is) if (is.incarnation, is.status) >= (was.incarnation, was.status) => None,

@@ -1,9 +1,9 @@
 //! A growable bit set.
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Bits(Vec<u64>);
+pub(crate) struct BitSet(Vec<u64>);
 
-impl Bits {
+impl BitSet {
     pub(crate) fn contains(&self, at: usize) -> bool {
         self.0.get(at / 64).is_some_and(|word| word >> (at % 64) & 1 == 1)
     }
@@ -31,7 +31,7 @@ impl Bits {
     }
 
     /// Returns the smallest element of `self` that is not in `other`.
-    pub(crate) fn first_beyond(&self, other: &Self) -> Option<usize> {
+    pub(crate) fn first_not_in(&self, other: &Self) -> Option<usize> {
         self.0.iter().enumerate().find_map(|(word, ours)| {
             let beyond = ours & !other.0.get(word).copied().unwrap_or(0);
             (beyond != 0).then(|| word * 64 + beyond.trailing_zeros() as usize)
@@ -39,7 +39,7 @@ impl Bits {
     }
 }
 
-impl FromIterator<usize> for Bits {
+impl FromIterator<usize> for BitSet {
     fn from_iter<I: IntoIterator<Item = usize>>(numbers: I) -> Self {
         let mut bits = Self::default();
         numbers.into_iter().for_each(|at| bits.insert(at));
@@ -53,14 +53,14 @@ mod tests {
 
     #[test]
     fn bit_set_supports_insert_union_and_difference() {
-        let (mut small, mut large) = (Bits::default(), Bits::default());
+        let (mut small, mut large) = (BitSet::default(), BitSet::default());
         for at in [0, 63, 64, 200] {
             large.insert(at);
             assert!(large.contains(at) && !large.contains(at + 1));
         }
         small.insert(0);
-        assert_eq!(large.first_beyond(&small), Some(63));
-        assert_eq!(small.first_beyond(&large), None);
+        assert_eq!(large.first_not_in(&small), Some(63));
+        assert_eq!(small.first_not_in(&large), None);
         small.extend(&large);
         assert_eq!(small, large);
         small.insert(70);

@@ -22,11 +22,11 @@ const LATENCIES_PER_HOP: u64 = 8;
 const SETTLING_ROUNDS: u64 = 4;
 
 /// Additional time for dialling new neighbours. A link can be evicted only after a second without use.
-const EVICTING: Duration = Duration::from_secs(2);
+const EVICTION_DELAY: Duration = Duration::from_secs(2);
 
 pub(super) struct Broadcast {
     /// Whether the settings and all actions so far allow the check.
-    applies: bool,
+    is_applicable: bool,
     nodes: u32,
     links_max: u32,
     has_zones: bool,
@@ -46,7 +46,7 @@ impl Broadcast {
         let Scenario { tuning, network, nodes, .. } = scenario.base;
         let mut conditions = scenario.conditions.iter().map(|timed| &timed.condition);
         Self {
-            applies: tuning.strategy == Strategy::Hybrid
+            is_applicable: tuning.strategy == Strategy::Hybrid
                 && conditions.all(|condition| matches!(condition, Condition::OutboundOnly { .. }))
                 && [LimiterConfig::Unlimited, LimiterConfig::default()].contains(&tuning.limiter)
                 && network == Network { latency: network.latency, ..Network::default() },
@@ -63,7 +63,7 @@ impl Broadcast {
 
     /// Returns the maximum number of hops while `paused` nodes are paused.
     fn hops_max(&self, paused: u32) -> u32 {
-        let root = |fingers| (1_u32..).find(|it| it.saturating_pow(fingers) >= self.nodes).unwrap_or(1);
+        let root = |fingers| (1_u32..).find(|base| base.saturating_pow(fingers) >= self.nodes).unwrap_or(1);
         // Gateways can take half of the link budget.
         let fingers = (self.links_max / if self.has_zones { 4 } else { 2 }).clamp(2, u32::BITS);
         // More fingers must never give a deeper broadcast than the bound for fewer fingers.
@@ -77,11 +77,11 @@ impl Broadcast {
     }
 
     fn is_settled(&self, now: Instant) -> bool {
-        let settling = self.interval * SETTLING_ROUNDS + EVICTING + self.latency * LATENCIES_PER_HOP;
+        let settling = self.interval * SETTLING_ROUNDS + EVICTION_DELAY + self.latency * LATENCIES_PER_HOP;
         now.since(self.disturbed_at) >= settling
     }
 
-    fn disturb(&mut self, at: Instant) {
+    fn record_disturbance(&mut self, at: Instant) {
         self.disturbed_at = at;
         self.hops.clear();
     }
@@ -103,19 +103,19 @@ impl Checker for Broadcast {
     fn on_act(&mut self, act: &Act, view: &View<'_>) {
         let (sim, now) = (view.sim, view.sim.now());
         self.hops.clear();
-        if let Some((node, _)) = act.written() {
+        if let Some((node, _)) = act.write_target() {
             let writer = sim.node(node);
             let is_broadcast = matches!(act, Act::Set { .. })
                 && sim.latest().is_some_and(|write| write.at == now)
                 && writer.engine.is_some_and(|engine| engine.state().may_tell());
-            let is_quiet = self.applies && self.is_idle(now) && self.is_settled(now);
+            let is_quiet = self.is_applicable && self.is_idle(now) && self.is_settled(now);
             if is_broadcast && is_quiet && agree_on_members(sim) {
                 self.hops.insert(writer.id.clone(), 0);
             }
             self.active_at = now;
             return;
         }
-        self.disturb(now);
+        self.record_disturbance(now);
         match act {
             Act::Pause { .. } => {}
             Act::Zones { sizes, latency } => {
@@ -124,9 +124,9 @@ impl Checker for Broadcast {
                 let rest = self.nodes.saturating_sub(sizes.iter().sum());
                 let sizes = || sizes.iter().copied().chain([rest]).filter(|size| *size > 0);
                 let are_even = sizes().max() <= sizes().min().map(|size| size * 2);
-                self.applies &= are_even || self.nodes <= self.links_max;
+                self.is_applicable &= are_even || self.nodes <= self.links_max;
             }
-            _ => self.applies = false,
+            _ => self.is_applicable = false,
         }
     }
 
@@ -147,7 +147,7 @@ impl Checker for Broadcast {
                 // A rumor is lost if it crosses the closing of an idle link.
                 | TraceEvent::Lost { kind: MessageKind::Rumor, .. },
                 _,
-            ) => self.disturb(record.at),
+            ) => self.record_disturbance(record.at),
             _ => {}
         }
         Ok(())

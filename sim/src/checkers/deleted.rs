@@ -13,7 +13,7 @@ impl Checker for Deleted {
 
     fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
         view.mismatch(|mismatch| match mismatch {
-            Mismatch::Undead(what) => Some(what),
+            Mismatch::Resurrected(what) => Some(what),
             _ => None,
         })
     }

@@ -37,7 +37,7 @@ impl Checker for DownMembers {
         for stopped in view.sim.iter().filter(|node| !node.up) {
             let Some(since) = self.inactive_since.get(stopped.id) else { continue };
             // The factor allows for clocks that run fast.
-            if view.sim.now().since(*since) * 2 < view.fault_history.forget() {
+            if view.sim.now().since(*since) * 2 < view.fault_history.member_retention() {
                 compare(stopped.id, &engines)?;
             }
         }

@@ -12,11 +12,11 @@
 //! the tombstone itself arrives. The same applies to a value that had expired only by the writer's clock, and
 //! to the values that it had replaced.
 
-use super::bits::Bits;
-use super::ledger::{Effect, Ledger, Op};
+use super::bits::BitSet;
+use super::ledger::{AcceptedWrite, Effect, Ledger};
 use rumormill_core::store::{Key, Kind, Reading, Store, Value};
 use rumormill_core::{Duration, Instant, Writer};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A difference between a store and the reference model, with its description.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,17 +24,17 @@ pub(crate) enum Mismatch {
     /// A write that has been neither overwritten nor deleted is not readable.
     Lost(String),
     /// A value is readable although it was deleted or never written.
-    Undead(String),
+    Resurrected(String),
     /// A counter has the wrong sum.
     Miscounted(String),
 }
 
 /// The simulated time at which a store is read (`now`), and how much earlier or later than expected a value
-/// may expire (`slack`).
+/// may expire (`expiry_tolerance`).
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
+pub(crate) struct ReadTime {
     pub(crate) now: Instant,
-    pub(crate) slack: Duration,
+    pub(crate) expiry_tolerance: Duration,
 }
 
 /// Compares the entries that a store has under `key` with the reference model.
@@ -43,31 +43,33 @@ pub(crate) struct Moment {
 /// expired values. A mismatch is returned only if both evaluations find one.
 pub(crate) fn compare(
     ledger: &Ledger,
-    (key, ops): (&Key, &[u32]),
-    holds: &Bits,
+    (key, writes): (&Key, &[u32]),
+    seen_writes: &BitSet,
     store: &Store,
-    moment: Moment,
+    moment: ReadTime,
 ) -> Option<Mismatch> {
-    let all: Vec<(u32, &Op)> = ops.iter().map(|&at| (at, &ledger.ops()[at as usize])).collect();
-    let held = all.iter().filter(|(at, _)| holds.contains(*at as usize)).copied().collect();
-    let books = KeyWrites { all, held, forgetful: false };
+    let all: BTreeMap<u32, &AcceptedWrite> =
+        writes.iter().map(|&at| (at, &ledger.writes()[at as usize])).collect();
+    let seen_by_store =
+        all.iter().filter(|(at, _)| seen_writes.contains(**at as usize)).map(|(at, op)| (*at, *op)).collect();
+    let key_writes = KeyWrites { all, seen_by_store, allows_collected_tombstones: false };
     let readings: Vec<Reading<'_>> = store.get(key).collect();
-    let mismatch = books.compare(&readings, moment)?;
-    let forgetful = KeyWrites { forgetful: true, ..books };
-    forgetful.compare(&readings, moment).map(|_| mismatch)
+    let mismatch = key_writes.compare(&readings, moment)?;
+    let allows_collected_tombstones = KeyWrites { allows_collected_tombstones: true, ..key_writes };
+    allows_collected_tombstones.compare(&readings, moment).map(|_| mismatch)
 }
 
-/// All writes to one key (`all`), and those that a store has seen (`held`).
+/// All writes to one key (`all`), and those that a store has seen (`seen_by_store`).
 struct KeyWrites<'a> {
-    all: Vec<(u32, &'a Op)>,
-    held: Vec<(u32, &'a Op)>,
+    all: BTreeMap<u32, &'a AcceptedWrite>,
+    seen_by_store: BTreeMap<u32, &'a AcceptedWrite>,
     /// Whether the comparison allows for writes that do not supersede an older value, because their writer
     /// had already purged the relevant tombstone or expired value.
-    forgetful: bool,
+    allows_collected_tombstones: bool,
 }
 
 impl<'a> KeyWrites<'a> {
-    fn compare(&self, readings: &[Reading<'_>], moment: Moment) -> Option<Mismatch> {
+    fn compare(&self, readings: &[Reading<'_>], moment: ReadTime) -> Option<Mismatch> {
         let of = |kind: Kind| readings.iter().find(|reading| reading.kind() == kind);
         self.register(of(Kind::Register), moment)
             .or_else(|| self.multi_value(of(Kind::MultiValue)))
@@ -76,36 +78,36 @@ impl<'a> KeyWrites<'a> {
     }
 
     /// Returns `true` if the write `by` supersedes the write with index `at`.
-    fn supersedes(&self, by: &Op, at: u32) -> bool {
-        let is_silent = |(number, gone): &(u32, &Op)| {
-            let not_yet =
-                || gone.seen.contains(at as usize) && !self.held.iter().any(|(held, _)| held == number);
+    fn supersedes(&self, by: &AcceptedWrite, at: u32) -> bool {
+        let is_silent = |(number, gone): (&u32, &&AcceptedWrite)| {
+            let not_yet = || gone.seen.contains(at as usize) && !self.seen_by_store.contains_key(number);
             // The writer of `by` may have purged a value that had expired by its own clock. Other nodes may
             // not have expired that value yet, so `by` does not count as superseding it.
-            by.forgot.contains(*number as usize)
+            by.collected_tombstones.contains(*number as usize)
                 && gone.place == by.place
                 && (not_yet() || (gone.effect != Effect::Deleted && *number == at))
         };
-        by.seen.contains(at as usize) && !(self.forgetful && self.all.iter().any(is_silent))
+        by.seen.contains(at as usize) && !(self.allows_collected_tombstones && self.all.iter().any(is_silent))
     }
 
     /// Returns the writes of the given kind that the store has seen and that no other seen write supersedes.
-    fn standing(&self, kind: Kind) -> impl Iterator<Item = &'a Op> {
-        let same = |a: &Op, b: &Op| a.place == b.place;
-        let stands = move |(at, op): &&(u32, &'a Op)| {
+    fn live_writes(&self, kind: Kind) -> impl Iterator<Item = &'a AcceptedWrite> {
+        let same = |a: &AcceptedWrite, b: &AcceptedWrite| a.place == b.place;
+        let is_live = move |(at, op): &(&u32, &&'a AcceptedWrite)| {
             op.place.kind() == kind
-                && !self.held.iter().any(|(_, by)| same(op, by) && self.supersedes(by, *at))
+                && !self.seen_by_store.values().any(|by| same(op, by) && self.supersedes(by, **at))
         };
-        self.held.iter().filter(stands).map(|(_, op)| *op)
+        self.seen_by_store.iter().filter(is_live).map(|(_, op)| *op)
     }
 
-    fn register(&self, found: Option<&Reading<'_>>, moment: Moment) -> Option<Mismatch> {
-        let written = self.standing(Kind::Register).filter_map(|op| match &op.effect {
+    fn register(&self, found: Option<&Reading<'_>>, moment: ReadTime) -> Option<Mismatch> {
+        let written = self.live_writes(Kind::Register).filter_map(|op| match &op.effect {
             Effect::Wrote { value, stamp, ends } => Some((*stamp, &op.dot, value, *ends)),
             _ => None,
         });
         let written: Vec<_> = written.collect();
-        let is_close = |at: Instant| at.since(moment.now).max(moment.now.since(at)) <= moment.slack;
+        let is_close =
+            |at: Instant| at.since(moment.now).max(moment.now.since(at)) <= moment.expiry_tolerance;
         if written.iter().any(|(.., ends)| ends.is_some_and(is_close)) {
             return None;
         }
@@ -118,7 +120,9 @@ impl<'a> KeyWrites<'a> {
         });
         match (found, latest) {
             (None, None) => None,
-            (Some((found, _)), None) => Some(Mismatch::Undead(format!("is {found:?}, expected no value"))),
+            (Some((found, _)), None) => {
+                Some(Mismatch::Resurrected(format!("is {found:?}, expected no value")))
+            }
             (None, Some((_, dot, value, _))) => {
                 Some(Mismatch::Lost(format!("has no value, expected {value:?} from {}", dot.writer.node)))
             }
@@ -132,7 +136,7 @@ impl<'a> KeyWrites<'a> {
 
     fn multi_value(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let mut expected: Vec<(&Value, &Writer)> = Vec::new();
-        for op in self.standing(Kind::MultiValue) {
+        for op in self.live_writes(Kind::MultiValue) {
             if let Effect::Wrote { value, .. } = &op.effect {
                 expected.push((value, &op.dot.writer));
             }
@@ -152,11 +156,11 @@ impl<'a> KeyWrites<'a> {
         };
         let text = format!("contains {}, expected {}", describe(&found), describe(&expected));
         let lost = expected.iter().any(|value| !found.contains(value));
-        Some(if lost { Mismatch::Lost(text) } else { Mismatch::Undead(text) })
+        Some(if lost { Mismatch::Lost(text) } else { Mismatch::Resurrected(text) })
     }
 
     fn set(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
-        let added = self.standing(Kind::Set).filter(|op| op.effect == Effect::Added);
+        let added = self.live_writes(Kind::Set).filter(|op| op.effect == Effect::Added);
         let expected: BTreeSet<Value> = added.filter_map(|op| op.place.element()).collect();
         let found: BTreeSet<Value> = match found {
             Some(Reading::Set { elements }) => elements.iter().cloned().collect(),
@@ -168,19 +172,22 @@ impl<'a> KeyWrites<'a> {
             Mismatch::Lost(format!("is missing the element {element:?}, which was not removed"))
         })
         .or(undead.map(|element| {
-            Mismatch::Undead(format!("contains the element {element:?}, which was removed or never added"))
+            Mismatch::Resurrected(format!(
+                "contains the element {element:?}, which was removed or never added"
+            ))
         }))
     }
 
     /// Compares a counter with its expected value: the sum of the increments that the store has seen,
     /// excluding those removed by a delete that it has also seen.
     fn counter(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
-        let held = || self.held.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
-        let is_deleted = |at: u32, op: &Op| {
-            let mut deletes = held().filter(|(_, by)| by.effect == Effect::Deleted && by.place == op.place);
+        let seen_by_store = || self.seen_by_store.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
+        let is_deleted = |at: u32, op: &AcceptedWrite| {
+            let mut deletes =
+                seen_by_store().filter(|(_, by)| by.effect == Effect::Deleted && by.place == op.place);
             deletes.any(|(_, by)| self.supersedes(by, at))
         };
-        let counted = held().filter_map(|(at, op)| match op.effect {
+        let counted = seen_by_store().filter_map(|(at, op)| match op.effect {
             Effect::Counted(by) if !is_deleted(*at, op) => Some(i128::from(by)),
             _ => None,
         });
@@ -191,7 +198,7 @@ impl<'a> KeyWrites<'a> {
         };
         match (found, expected) {
             (found, expected) if found == expected => None,
-            (Some(sum), None) => Some(Mismatch::Undead(format!("is {sum}, expected a deleted counter"))),
+            (Some(sum), None) => Some(Mismatch::Resurrected(format!("is {sum}, expected a deleted counter"))),
             (None, Some(expected)) => {
                 Some(Mismatch::Miscounted(format!("has no value, expected {expected}")))
             }

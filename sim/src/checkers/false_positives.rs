@@ -20,13 +20,19 @@ pub(super) struct FalsePositives {
     /// Members that were marked as down since the previous check, each paired with the node that marked it.
     /// Only members that have never restarted are recorded, because the trace event does not say which
     /// generation it refers to. `on_check` covers restarted members by reading the member lists.
-    held: Vec<(NodeId, NodeId)>,
+    down_verdicts: Vec<DownVerdict>,
     /// Pairs of a node and a member that was already down when the node first learned of it. The node
     /// accepted that status from a peer without probing, so it does not count as the node's own false
     /// positive.
-    heard: BTreeSet<(NodeId, NodeId)>,
+    first_seen_as_down: BTreeSet<(NodeId, NodeId)>,
     /// The nodes that have stopped, once for each time.
-    stops: Vec<NodeId>,
+    stopped_nodes: Vec<NodeId>,
+}
+
+/// A member, and the node that marked it as down.
+struct DownVerdict {
+    member: NodeId,
+    observer: NodeId,
 }
 
 impl FalsePositives {
@@ -46,7 +52,7 @@ impl FalsePositives {
     }
 
     /// Returns `true` if `one` could reach `other` at all times since `other` started.
-    fn reached(&self, one: &NodeId, other: &NodeId) -> bool {
+    fn could_always_reach(&self, one: &NodeId, other: &NodeId) -> bool {
         let cut_at = self.cut_at.get(&(one.min(other).clone(), one.max(other).clone()));
         cut_at.is_none_or(|at| self.up.get(other).is_some_and(|(_, since)| at < since))
     }
@@ -66,27 +72,27 @@ impl Checker for FalsePositives {
         match &record.event {
             TraceEvent::Started { generation } | TraceEvent::Recovered { generation } => {
                 self.up.insert(node.clone(), (*generation, record.at));
-                self.heard.retain(|(by, _)| by != node);
+                self.first_seen_as_down.retain(|(by, _)| by != node);
             }
             TraceEvent::Crashed | TraceEvent::Node(Event::Stopped) => {
                 self.up.remove(node);
-                self.stops.push(node.clone());
+                self.stopped_nodes.push(node.clone());
             }
             // A node that marks itself as left is shutting down, so it no longer counts as running.
             TraceEvent::Node(Event::Member { id, status: Status::Left, .. }) if id == node => {
                 self.up.remove(node);
             }
             TraceEvent::Node(Event::Member { id, status: Status::Down, was: None, .. }) => {
-                self.heard.insert((node.clone(), id.clone()));
+                self.first_seen_as_down.insert((node.clone(), id.clone()));
             }
             TraceEvent::Node(Event::Member { id, status: Status::Down, was: Some(_), .. })
                 if self.up.get(id).is_some_and(|(generation, _)| *generation == Generation(1))
-                    && self.reached(node, id) =>
+                    && self.could_always_reach(node, id) =>
             {
-                self.held.push((id.clone(), node.clone()));
+                self.down_verdicts.push(DownVerdict { member: id.clone(), observer: node.clone() });
             }
             TraceEvent::Node(Event::Member { id, .. }) => {
-                self.heard.remove(&(node.clone(), id.clone()));
+                self.first_seen_as_down.remove(&(node.clone(), id.clone()));
             }
             // Record cuts from the trace too. A flapping link is cut repeatedly without a scenario action, so
             // `on_act` does not see those cuts.
@@ -99,7 +105,7 @@ impl Checker for FalsePositives {
     }
 
     fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        let mut held = core::mem::take(&mut self.held);
+        let mut down_verdicts = core::mem::take(&mut self.down_verdicts);
         if !view.fault_history.loses_only_by_cuts() {
             return Ok(());
         }
@@ -107,24 +113,26 @@ impl Checker for FalsePositives {
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };
             for other in view.sim.iter().filter(|other| other.up) {
-                let is_held = engine.members().member(other.id).is_some_and(|member| {
+                let is_marked_down = engine.members().member(other.id).is_some_and(|member| {
                     // A down record from before the member's last restart is not a false positive.
                     member.status == Status::Down && member.generation == other.generation
                 });
-                let has_heard = || self.heard.contains(&(node.id.clone(), other.id.clone()));
-                if is_held && self.reached(node.id, other.id) && !has_heard() {
-                    held.push((other.id.clone(), node.id.clone()));
+                let was_first_seen_as_down =
+                    || self.first_seen_as_down.contains(&(node.id.clone(), other.id.clone()));
+                if is_marked_down && self.could_always_reach(node.id, other.id) && !was_first_seen_as_down() {
+                    down_verdicts.push(DownVerdict { member: other.id.clone(), observer: node.id.clone() });
                 }
             }
         }
         // An outbound-only node depends on its hubs, and is only required to survive the loss of one of them.
         let is_outbound_only =
             |id: &NodeId| view.sim.index_of(id).is_some_and(|node| view.sim.is_outbound_only(node));
-        let lost_hubs = self.stops.iter().filter(|id| !is_outbound_only(id)).count();
+        let lost_hubs = self.stopped_nodes.iter().filter(|id| !is_outbound_only(id)).count();
         if lost_hubs > 1 || !self.cut_at.is_empty() {
-            held.retain(|(id, by)| !is_outbound_only(id) && !is_outbound_only(by));
+            down_verdicts
+                .retain(|verdict| !is_outbound_only(&verdict.member) && !is_outbound_only(&verdict.observer));
         }
-        let Some((id, by)) = held.first() else { return Ok(()) };
-        Err(format!("{id} was always running and reachable, but {by} marked it as down"))
+        let Some(DownVerdict { member, observer }) = down_verdicts.first() else { return Ok(()) };
+        Err(format!("{member} was always running and reachable, but {observer} marked it as down"))
     }
 }

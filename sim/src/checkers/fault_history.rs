@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest `forget_us` setting (the time for which stopped members stay listed) for which a simulation is
 /// extended to check that those members are removed.
-const FORGET_WATCHED: Duration = Duration::from_secs(60);
+const OBSERVED_RETENTION_MAX: Duration = Duration::from_secs(60);
 
 /// The active faults and the fault history of a run.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct FaultHistory {
     network: Network,
     links_max: u32,
     /// Highest possible frame latency under any network conditions that the simulation has had so far.
-    longest: Duration,
+    latency_max: Duration,
     /// Whether any fault has made clocks or frame delays unpredictable.
     is_timing_unpredictable: bool,
     /// Largest offset that any node's clock has had from the true time. A node whose clock jumps forward
@@ -32,12 +32,12 @@ pub(crate) struct FaultHistory {
     faultless: bool,
     /// Whether the only disturbances so far were crashes, leaves, restarts, partitions and cut paths.
     only_cuts: bool,
-    paused: BTreeSet<u32>,
-    slow: BTreeMap<u32, Duration>,
-    delayed: BTreeMap<(u32, u32), Latency>,
+    paused_nodes: BTreeSet<u32>,
+    slow_nodes: BTreeMap<u32, Duration>,
+    delayed_links: BTreeMap<(u32, u32), Latency>,
     /// Whether the running nodes ever formed a connected graph, in which two nodes are adjacent if each lists
     /// the other as a member.
-    have_met: Cell<bool>,
+    are_members_connected: Cell<bool>,
 }
 
 impl FaultHistory {
@@ -49,15 +49,15 @@ impl FaultHistory {
             tuning,
             network,
             links_max,
-            longest: network.latency.longest(),
+            latency_max: network.latency.longest(),
             is_timing_unpredictable: network.bandwidth_bytes_per_s > 0,
             skew: Duration::ZERO,
             faultless: responds_in_time(&tuning, &network),
             only_cuts: responds_in_time(&tuning, &network),
-            paused: BTreeSet::new(),
-            slow: BTreeMap::new(),
-            delayed: BTreeMap::new(),
-            have_met: Cell::new(false),
+            paused_nodes: BTreeSet::new(),
+            slow_nodes: BTreeMap::new(),
+            delayed_links: BTreeMap::new(),
+            are_members_connected: Cell::new(false),
         }
     }
 
@@ -75,7 +75,7 @@ impl FaultHistory {
         if self.is_timing_unpredictable {
             Duration::from_micros(u64::MAX)
         } else {
-            self.longest * u64::from(nodes) * 2
+            self.latency_max * u64::from(nodes) * 2
         }
     }
 
@@ -89,7 +89,7 @@ impl FaultHistory {
     ///
     /// Per round, this allows a request, a response and two member lists for each partner, the same for one
     /// suspect and one down member, and tree maintenance. The total is doubled to allow for retries.
-    pub(crate) fn messages_at_rest(&self, up: u32, span: Duration) -> u64 {
+    pub(crate) fn idle_messages_max(&self, up: u32, span: Duration) -> u64 {
         let rounds = span.as_micros() / self.tuning.interval_us.as_micros() + 2;
         u64::from(up) * rounds * (u64::from(self.tuning.fanout) * 8 + 16)
     }
@@ -114,11 +114,11 @@ impl FaultHistory {
     /// to wait for their removal.
     pub(crate) fn forgets_within(&self) -> Duration {
         let forget = self.tuning.forget_us;
-        if forget <= FORGET_WATCHED { forget } else { Duration::ZERO }
+        if forget <= OBSERVED_RETENTION_MAX { forget } else { Duration::ZERO }
     }
 
     /// Returns how long members that are down or have left stay in the member list.
-    pub(crate) fn forget(&self) -> Duration {
+    pub(crate) fn member_retention(&self) -> Duration {
         self.tuning.forget_us
     }
 
@@ -155,29 +155,29 @@ impl FaultHistory {
             }
             Act::Network(network) => {
                 self.network = *network;
-                self.longest = self.longest.max(network.latency.longest());
+                self.latency_max = self.latency_max.max(network.latency.longest());
                 self.is_timing_unpredictable |= network.bandwidth_bytes_per_s > 0;
             }
             Act::Clock { skew_us, .. } => {
                 self.skew = self.skew.max(Duration::from_micros(skew_us.unsigned_abs()));
             }
             Act::Pause { node } => {
-                self.paused.insert(*node);
+                self.paused_nodes.insert(*node);
             }
             Act::Resume { node } | Act::Crash { node } | Act::PowerCut { node } => {
-                self.paused.remove(node);
+                self.paused_nodes.remove(node);
             }
             Act::Slow { node, delay_us } => {
-                self.slow.insert(*node, *delay_us);
+                self.slow_nodes.insert(*node, *delay_us);
             }
             Act::ReadLate { node, by } => {
-                self.slow.insert(*node, by.map_or(Duration::ZERO, |by| by.longest()));
+                self.slow_nodes.insert(*node, by.map_or(Duration::ZERO, |by| by.longest()));
             }
             Act::DelayLink { a, b, latency } => {
                 let link = (*a.min(b), *a.max(b));
                 match latency {
-                    Some(latency) => self.delayed.insert(link, *latency),
-                    None => self.delayed.remove(&link),
+                    Some(latency) => self.delayed_links.insert(link, *latency),
+                    None => self.delayed_links.remove(&link),
                 };
             }
             Act::Flap { until_us, .. } | Act::Churn { until_us, .. } => {
@@ -202,11 +202,11 @@ impl FaultHistory {
 
     /// Returns the network conditions with the latency of the slowest link plus the delay of the slowest
     /// node.
-    fn slowest(&self) -> Network {
-        let links = self.delayed.values().map(|latency| latency.longest());
-        let longest = links.chain([self.network.latency.longest()]).max().unwrap_or_default();
-        let slow = self.slow.values().copied().max().unwrap_or_default();
-        Network { latency: Latency::Fixed(longest + slow), ..self.network }
+    fn slowest_network(&self) -> Network {
+        let links = self.delayed_links.values().map(|latency| latency.longest());
+        let latency_max = links.chain([self.network.latency.longest()]).max().unwrap_or_default();
+        let slow_nodes = self.slow_nodes.values().copied().max().unwrap_or_default();
+        Network { latency: Latency::Fixed(latency_max + slow_nodes), ..self.network }
     }
 
     /// Records disturbances that have no action of their own, such as the crashes and restarts caused by
@@ -226,15 +226,15 @@ impl FaultHistory {
 
     /// Returns the time of the last disturbance and the deadlines that count from it. Returns `None` while a
     /// fault is active, or if convergence is not guaranteed.
-    pub(crate) fn of(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
-        if sim.has_cuts() || !self.paused.is_empty() || !sim.conditions_allow_convergence() {
+    pub(crate) fn deadlines(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
+        if sim.has_cuts() || !self.paused_nodes.is_empty() || !sim.conditions_allow_convergence() {
             return None;
         }
         // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed
         // node stops before it has introduced the joining nodes to each other.
-        if !self.have_met.get() {
-            self.have_met.set(sim.have_met());
-            if !self.have_met.get() && sim.is_disconnected() {
+        if !self.are_members_connected.get() {
+            self.are_members_connected.set(sim.are_members_connected());
+            if !self.are_members_connected.get() && sim.is_disconnected() {
                 return None;
             }
         }
@@ -248,7 +248,7 @@ impl FaultHistory {
         {
             return None;
         }
-        Some((self.since, Bounds::of(&self.tuning, &self.slowest(), sim.nodes(), disturbed)?))
+        Some((self.since, Bounds::of(&self.tuning, &self.slowest_network(), sim.nodes(), disturbed)?))
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) struct Forgotten {
 #[derive(Default)]
 struct DownMembers {
     generation: Generation,
-    gone: BTreeMap<NodeId, Incarnation>,
+    removed_members: BTreeMap<NodeId, Incarnation>,
     /// The members that this node listed as down at the previous check. If the node was partitioned, it may
     /// have been wrong, so these members may become active again without a higher incarnation.
     down: BTreeSet<NodeId>,
@@ -25,10 +25,10 @@ struct DownMembers {
 
 /// Extra time that a node is given to remove a stopped member from its list. It is needed because the age of
 /// a member record is transmitted in whole seconds, and checks run only once per second.
-const COARSE: Duration = Duration::from_secs(3);
+const REMOVAL_TOLERANCE: Duration = Duration::from_secs(3);
 
 /// Time allowed for a graceful leave to complete. It is added to the deadline for removing a stopped member.
-const LEAVING: Duration = Duration::from_secs(10);
+const LEAVE_DURATION_MAX: Duration = Duration::from_secs(10);
 
 impl Checker for Forgotten {
     fn property(&self) -> Property {
@@ -48,14 +48,14 @@ impl Checker for Forgotten {
                     && graveyard.down.contains(&member.id)
                     && member.status.is_active()
                 {
-                    graveyard.gone.remove(&member.id);
+                    graveyard.removed_members.remove(&member.id);
                 }
-                graveyard.look(member).map_err(|what| format!("{} {what}", node.id))?;
+                graveyard.check_removed_members(member).map_err(|what| format!("{} {what}", node.id))?;
             }
             let down = engine.members().iter().filter(|member| member.status == Status::Down);
             graveyard.down = down.map(|member| member.id.clone()).collect();
         }
-        self.all_in_time(view)
+        self.check_removal_deadlines(view)
     }
 }
 
@@ -70,17 +70,23 @@ impl Forgotten {
         }
     }
 
-    fn all_in_time(&self, view: &View<'_>) -> Result<(), String> {
-        let Some((since, bounds)) = view.fault_history.of(view.sim) else { return Ok(()) };
+    fn check_removal_deadlines(&self, view: &View<'_>) -> Result<(), String> {
+        let Some((since, bounds)) = view.fault_history.deadlines(view.sim) else { return Ok(()) };
         let now = view.sim.now();
         for (&dead, &down_since) in &self.down_since {
-            let due = since.max(down_since) + bounds.members + LEAVING + view.fault_history.forget() + COARSE;
+            let due = since.max(down_since)
+                + bounds.members
+                + LEAVE_DURATION_MAX
+                + view.fault_history.member_retention()
+                + REMOVAL_TOLERANCE;
             let id = view.sim.node(dead).id;
             let holder = view
                 .sim
                 .iter()
                 .find(|node| node.engine.is_some_and(|engine| engine.members().member(id).is_some()));
-            if let Some(holder) = holder.filter(|_| now >= due) {
+            if let Some(holder) = holder
+                && now >= due
+            {
                 let gone_for = now.since(down_since);
                 return Err(format!("{id} stopped {gone_for} ago, but {} still lists it", holder.id));
             }
@@ -90,16 +96,16 @@ impl Forgotten {
 }
 
 impl DownMembers {
-    fn look(&mut self, member: &Member) -> Result<(), String> {
+    fn check_removed_members(&mut self, member: &Member) -> Result<(), String> {
         let Member { id, incarnation, status, .. } = member;
         if status.is_gone() {
-            let known = self.gone.entry(id.clone()).or_insert(*incarnation);
+            let known = self.removed_members.entry(id.clone()).or_insert(*incarnation);
             *known = (*known).max(*incarnation);
         }
-        match self.gone.get(id) {
-            Some(gone) if status.is_active() && incarnation <= gone => Err(format!(
+        match self.removed_members.get(id) {
+            Some(removed_members) if status.is_active() && incarnation <= removed_members => Err(format!(
                 "marked {id} as down or left in incarnation {}, but now lists it as {status} in incarnation {}",
-                gone.0, incarnation.0
+                removed_members.0, incarnation.0
             )),
             _ => Ok(()),
         }

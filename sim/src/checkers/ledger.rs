@@ -4,7 +4,7 @@
 //! seen at that time. The expected contents of any store then follow from the set of writes that it has seen,
 //! regardless of how the store is implemented.
 
-use super::bits::Bits;
+use super::bits::BitSet;
 use crate::scenario::Act;
 use crate::sim::Sim;
 use rumormill_core::Hlc;
@@ -41,7 +41,7 @@ pub(crate) struct Dot {
 
 /// An accepted write.
 #[derive(Debug, Clone)]
-pub(crate) struct Op {
+pub(crate) struct AcceptedWrite {
     pub(crate) node: u32,
     pub(crate) at: Instant,
     pub(crate) dot: Dot,
@@ -50,21 +50,21 @@ pub(crate) struct Op {
     pub(crate) place: Place,
     pub(crate) effect: Effect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
-    pub(crate) seen: Bits,
+    pub(crate) seen: BitSet,
     /// Ledger indices of the tombstones and expired values in `seen` that the writer may already have purged.
     /// A purged entry is left out of the causal context that is sent to peers, so this write does not
     /// explicitly supersede it. The same holds for a later write whose writer knew of the entry only through
     /// this write.
-    pub(crate) forgot: Bits,
+    pub(crate) collected_tombstones: BitSet,
 }
 
 /// The writes that one node has seen.
 #[derive(Debug, Clone, Default)]
-struct Holder {
+struct NodeWrites {
     /// The writes that the node's store currently reports as seen.
-    holds: Bits,
+    seen_writes: BitSet,
     /// The writes that the node must still have: all that it has seen since it last lost its data.
-    keeps: Bits,
+    required_writes: BitSet,
     missing: Vec<u32>,
     version: Version,
     generation: Generation,
@@ -72,17 +72,17 @@ struct Holder {
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    ops: Vec<Op>,
+    writes: Vec<AcceptedWrite>,
     by_key: BTreeMap<Key, Vec<u32>>,
     last: BTreeMap<Writer, u32>,
-    holders: Vec<Holder>,
+    node_writes: Vec<NodeWrites>,
     /// Keys that have ever had a value with a TTL.
-    expiring: BTreeSet<Key>,
+    keys_with_ttl: BTreeSet<Key>,
 }
 
 /// The node and key of a write action, and the node's last sequence number before the action is applied.
 #[derive(Debug)]
-pub(crate) struct Before {
+pub(crate) struct PendingWrite {
     node: u32,
     key: Key,
     last: u32,
@@ -90,50 +90,50 @@ pub(crate) struct Before {
 
 impl Ledger {
     pub(crate) fn new(nodes: u32) -> Self {
-        Self { holders: vec![Holder::default(); nodes as usize], ..Self::default() }
+        Self { node_writes: vec![NodeWrites::default(); nodes as usize], ..Self::default() }
     }
 
-    pub(crate) fn ops(&self) -> &[Op] {
-        &self.ops
+    pub(crate) fn writes(&self) -> &[AcceptedWrite] {
+        &self.writes
     }
 
     /// Returns each key with the indices of its writes, in the order in which they were accepted.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (&Key, &[u32])> {
-        self.by_key.iter().map(|(key, ops)| (key, ops.as_slice()))
+        self.by_key.iter().map(|(key, writes)| (key, writes.as_slice()))
     }
 
     /// Returns the writes that a node's store reports as seen.
-    pub(crate) fn holds(&self, node: u32) -> &Bits {
-        &self.holders[node as usize].holds
+    pub(crate) fn seen_writes(&self, node: u32) -> &BitSet {
+        &self.node_writes[node as usize].seen_writes
     }
 
     /// Returns all writes that a node has seen since it last lost its data.
-    pub(crate) fn keeps(&self, node: u32) -> &Bits {
-        &self.holders[node as usize].keeps
+    pub(crate) fn required_writes(&self, node: u32) -> &BitSet {
+        &self.node_writes[node as usize].required_writes
     }
 
     /// Returns `true` if the key has ever had a value with a TTL.
     pub(crate) fn expires(&self, key: &Key) -> bool {
-        self.expiring.contains(key)
+        self.keys_with_ttl.contains(key)
     }
 
     /// Returns `true` if any write had a TTL.
     pub(crate) fn any_expires(&self) -> bool {
-        !self.expiring.is_empty()
+        !self.keys_with_ttl.is_empty()
     }
 
-    /// Captures the sequence number of the writing node before an action is applied, so that `after` can
+    /// Captures the sequence number of the writing node before an action is applied, so that `after_write` can
     /// identify the new writes. Returns `None` unless the action is a write on a running node.
-    pub(crate) fn before(&self, act: &Act, sim: &Sim) -> Option<Before> {
-        let (node, key) = act.written()?;
+    pub(crate) fn before_write(&self, act: &Act, sim: &Sim) -> Option<PendingWrite> {
+        let (node, key) = act.write_target()?;
         let store = sim.node(node).engine?.state();
         let key = Key::new(key).ok()?;
-        Some(Before { node, last: store.sequence(), key })
+        Some(PendingWrite { node, last: store.sequence(), key })
     }
 
     /// Records the writes that an accepted action produced. Returns an error if a sequence number is invalid.
-    pub(crate) fn after(&mut self, before: Before, act: &Act, sim: &Sim) -> Result<(), String> {
-        let Before { node, key, last } = before;
+    pub(crate) fn after_write(&mut self, before: PendingWrite, act: &Act, sim: &Sim) -> Result<(), String> {
+        let PendingWrite { node, key, last } = before;
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
         // This range can be empty, because removing an absent element or deleting an absent key produces no
@@ -144,34 +144,44 @@ impl Ledger {
             let Some(place) = store.place(&dot.writer, sequence).cloned() else {
                 return Err(format!("write {sequence} of {} has no entry in the store", dot.writer.node));
             };
-            let (seen, forgot) = Default::default();
-            let Some(effect) = done(act, store, &key, sim.now()) else { continue };
-            self.enter(Op { node, at: sim.now(), dot, place, effect, seen, forgot }, &key, store);
+            let (seen, collected_tombstones) = Default::default();
+            let Some(effect) = effect_of(act, store, &key, sim.now()) else { continue };
+            self.record_write(
+                AcceptedWrite { node, at: sim.now(), dot, place, effect, seen, collected_tombstones },
+                &key,
+                store,
+            );
         }
-        self.look(node, sim)
+        self.update_seen_writes(node, sim)
     }
 
     /// Updates the set of writes that a node has seen. Returns an error if its store regressed without a
     /// restart.
-    pub(crate) fn look(&mut self, node: u32, sim: &Sim) -> Result<(), String> {
+    pub(crate) fn update_seen_writes(&mut self, node: u32, sim: &Sim) -> Result<(), String> {
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
-        let holder = &mut self.holders[node as usize];
+        let holder = &mut self.node_writes[node as usize];
         let version = store.version();
         if store.writer().generation != holder.generation {
             // A node that restarted with its data must still have all writes that it had before. `data_since`
             // detects whether it lost its data in any restart since the previous check, as there may have
             // been several.
             let has_kept = sim.node(node).data_since <= holder.generation;
-            let mut keeps = if has_kept { core::mem::take(&mut holder.keeps) } else { Bits::default() };
+            let mut required_writes =
+                if has_kept { core::mem::take(&mut holder.required_writes) } else { BitSet::default() };
             if let Some(promised) = sim.node(node).promised {
                 // After a power failure, only committed writes must survive.
-                let on_disk =
-                    |Op { dot, place, .. }: &Op| promised.has_seen(&dot.writer, dot.sequence, place);
-                keeps = (0..self.ops.len()).filter(|at| on_disk(&self.ops[*at])).collect();
+                let on_disk = |AcceptedWrite { dot, place, .. }: &AcceptedWrite| {
+                    promised.has_seen(&dot.writer, dot.sequence, place)
+                };
+                required_writes = (0..self.writes.len()).filter(|at| on_disk(&self.writes[*at])).collect();
             }
-            *holder = Holder { generation: store.writer().generation, keeps, ..Holder::default() };
-            holder.missing = (0..self.ops.len() as u32).collect();
+            *holder = NodeWrites {
+                generation: store.writer().generation,
+                required_writes,
+                ..NodeWrites::default()
+            };
+            holder.missing = (0..self.writes.len() as u32).collect();
         } else if version == holder.version {
             return Ok(());
         } else if version.writes < holder.version.writes {
@@ -179,13 +189,13 @@ impl Ledger {
             return Err(format!("the contiguous writes seen by {node} dropped from {before} to {now}"));
         }
         holder.version = version;
-        let Holder { holds, keeps, missing, .. } = holder;
+        let NodeWrites { seen_writes, required_writes, missing, .. } = holder;
         missing.retain(|&at| {
-            let Op { dot: Dot { writer, sequence }, place, .. } = &self.ops[at as usize];
+            let AcceptedWrite { dot: Dot { writer, sequence }, place, .. } = &self.writes[at as usize];
             let seen = store.has_seen(writer, *sequence, place);
             if seen {
-                holds.insert(at as usize);
-                keeps.insert(at as usize);
+                seen_writes.insert(at as usize);
+                required_writes.insert(at as usize);
             }
             !seen
         });
@@ -194,8 +204,8 @@ impl Ledger {
 
     /// Describes a write for use in a violation message.
     pub(crate) fn describe(&self, at: usize, sim: &Sim) -> String {
-        let Some(op) = self.ops.get(at) else { return "a write".into() };
-        let key = self.by_key.iter().find(|(_, ops)| ops.contains(&(at as u32)));
+        let Some(op) = self.writes.get(at) else { return "a write".into() };
+        let key = self.by_key.iter().find(|(_, writes)| writes.contains(&(at as u32)));
         let key = key.map_or("?", |(key, _)| key.as_str());
         let element = op.place.element().map(|element| format!(" of {element:?}")).unwrap_or_default();
         let effect = match &op.effect {
@@ -221,42 +231,42 @@ impl Ledger {
         Ok(())
     }
 
-    fn enter(&mut self, mut op: Op, key: &Key, store: &Store) {
-        let at = self.ops.len();
-        let ops = self.by_key.entry(key.clone()).or_default();
-        let holds = &self.holders[op.node as usize].holds;
-        for &other in ops.iter().filter(|&&other| holds.contains(other as usize)) {
+    fn record_write(&mut self, mut op: AcceptedWrite, key: &Key, store: &Store) {
+        let at = self.writes.len();
+        let writes = self.by_key.entry(key.clone()).or_default();
+        let seen_writes = &self.node_writes[op.node as usize].seen_writes;
+        for &other in writes.iter().filter(|&&other| seen_writes.contains(other as usize)) {
             op.seen.insert(other as usize);
-            let other = &self.ops[other as usize];
+            let other = &self.writes[other as usize];
             // A store entry tracks the highest sequence number seen per writer. A new write therefore also
             // inherits the causal context of the earlier writes to its entry. Counters are the exception: a
             // delete removes only the totals that the deleting node had.
             if op.place.kind() != Kind::Counter && other.place == op.place {
                 op.seen.extend(&other.seen);
-                op.forgot.extend(&other.forgot);
+                op.collected_tombstones.extend(&other.collected_tombstones);
             }
         }
-        op.forgot.remove_all(holds);
-        for &other in ops.iter().filter(|&&other| op.seen.contains(other as usize)) {
-            let Op { dot, effect, .. } = &self.ops[other as usize];
+        op.collected_tombstones.remove_all(seen_writes);
+        for &other in writes.iter().filter(|&&other| op.seen.contains(other as usize)) {
+            let AcceptedWrite { dot, effect, .. } = &self.writes[other as usize];
             let goes = matches!(effect, Effect::Deleted | Effect::Wrote { ends: Some(_), .. });
             if goes && store.purged(&dot.writer) >= dot.sequence {
-                op.forgot.insert(other as usize);
+                op.collected_tombstones.insert(other as usize);
             }
         }
-        ops.push(at as u32);
+        writes.push(at as u32);
         if matches!(op.effect, Effect::Wrote { ends: Some(_), .. }) {
-            self.expiring.insert(key.clone());
+            self.keys_with_ttl.insert(key.clone());
         }
-        self.ops.push(op);
-        for holder in &mut self.holders {
+        self.writes.push(op);
+        for holder in &mut self.node_writes {
             holder.missing.push(at as u32);
         }
     }
 }
 
 /// Returns the effect of an accepted write action.
-fn done(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Effect> {
+fn effect_of(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Effect> {
     let wrote = |value, stamp, ends| Some(Effect::Wrote { value: Value::json(value).ok()?, stamp, ends });
     match act {
         Act::Set { value, .. } => wrote(value, stamp(store, key), None),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns `true` if a message consumes a rate-limiter token. Handshakes and the member records that
 /// accompany them, probe responses, prunes and status requests are exempt.
-fn is_costly(kind: MessageKind, cause: Cause) -> bool {
+fn is_rate_limited(kind: MessageKind, cause: Cause) -> bool {
     cause != Cause::Greeting
         && matches!(
             kind,
@@ -29,7 +29,7 @@ struct Sent {
     /// How much of its rate limit the node has used. For a token bucket, this is the tokens in use after the
     /// last send, in millionths of a token. For a fixed window, it is the number of messages in the current
     /// window.
-    level: u64,
+    used_allowance: u64,
     last: Instant,
     window: u64,
     total: u64,
@@ -131,7 +131,7 @@ impl Limit {
                 Ok(())
             }
             (Some(node), TraceEvent::Node(Event::Sent { to, kind, cause, .. }))
-                if is_costly(*kind, *cause) =>
+                if is_rate_limited(*kind, *cause) =>
             {
                 if to.as_ref().is_some_and(|to| self.outbound_only.contains(to)) {
                     let sent = self.sent.entry(node.clone()).or_default();
@@ -161,7 +161,7 @@ impl Limit {
 
     /// Returns `true` if some node is paused or slow, and would therefore apply a settings change later than
     /// `now`.
-    fn is_anyone_late(&self, now: Instant) -> bool {
+    fn has_delayed_node(&self, now: Instant) -> bool {
         let is_slow = self.slow.values().any(|delay| *delay > Duration::ZERO);
         !self.paused.is_empty() || is_slow || now < self.late_until
     }
@@ -178,12 +178,12 @@ impl Limit {
             LimiterConfig::Unlimited => Ok(()),
             LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
                 let flowed = at.since(sent.last).as_micros().saturating_mul(refill_per_s.into());
-                sent.level = sent.level.saturating_sub(flowed) + 1_000_000;
+                sent.used_allowance = sent.used_allowance.saturating_sub(flowed) + 1_000_000;
                 sent.last = at;
-                let over = sent.level > (u64::from(capacity) + prepaid) * 1_000_000;
-                let level = sent.level.div_ceil(1_000_000);
+                let over = sent.used_allowance > (u64::from(capacity) + prepaid) * 1_000_000;
+                let used_allowance = sent.used_allowance.div_ceil(1_000_000);
                 if over {
-                    Err(format!("{node} used {level} tokens from a bucket of {capacity}"))
+                    Err(format!("{node} used {used_allowance} tokens from a bucket of {capacity}"))
                 } else {
                     Ok(())
                 }
@@ -191,14 +191,14 @@ impl Limit {
             LimiterConfig::Window { tokens, period_us, .. } => {
                 let window = at.since(since).as_micros() / period_us.as_micros().max(1);
                 if window != sent.window {
-                    (sent.window, sent.level) = (window, 0);
+                    (sent.window, sent.used_allowance) = (window, 0);
                 }
-                sent.level += 1;
-                self.most_in_window = self.most_in_window.max(sent.level);
-                let over = sent.level > u64::from(tokens) + prepaid;
-                let level = sent.level;
+                sent.used_allowance += 1;
+                self.most_in_window = self.most_in_window.max(sent.used_allowance);
+                let over = sent.used_allowance > u64::from(tokens) + prepaid;
+                let used_allowance = sent.used_allowance;
                 if over {
-                    Err(format!("{node} sent {level} messages in a window that allows {tokens}"))
+                    Err(format!("{node} sent {used_allowance} messages in a window that allows {tokens}"))
                 } else {
                     Ok(())
                 }
@@ -219,7 +219,7 @@ impl Checker for Limit {
     fn on_act(&mut self, act: &Act, view: &View<'_>) {
         let now = view.sim.now();
         match act {
-            Act::Tune(_) if self.is_anyone_late(now) || self.clocks_differ => {
+            Act::Tune(_) if self.has_delayed_node(now) || self.clocks_differ => {
                 self.change(LimiterConfig::Unlimited, now)
             }
             Act::Tune(tuning) => self.change(tuning.limiter, now),

@@ -171,7 +171,7 @@ impl View<'_> {
 
     /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `due`.
     fn is_due(&self, due: impl Fn(&Bounds) -> Duration) -> bool {
-        let fault_history = self.fault_history.of(self.sim);
+        let fault_history = self.fault_history.deadlines(self.sim);
         self.due || fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= due(&bounds))
     }
 }

@@ -12,7 +12,7 @@ use super::counters::Counters;
 use super::dead::Dead;
 use super::deleted::Deleted;
 use super::down_members::DownMembers;
-use super::expected::{self, Mismatch, Moment};
+use super::expected::{self, Mismatch, ReadTime};
 use super::false_positives::FalsePositives;
 use super::fault_history::FaultHistory;
 use super::forgotten::Forgotten;
@@ -27,7 +27,7 @@ use super::synced::Synced;
 use super::{Checker, Property, View, Violation};
 use crate::disk::{self, Storage};
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Timed};
-use crate::sim::{Sim, Totals};
+use crate::sim::{Sim, TimerLoop, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::hash::StateHash;
 use rumormill_core::store::{DOUBTED_MAX, Key};
@@ -44,7 +44,8 @@ const EVENTS_MAX: u32 = 4_096;
 /// Limit on simulator events per simulated second, as a base value and an additional number per pair of
 /// nodes. Exceeding the limit indicates an endless message loop. It is about ten times what a scenario with
 /// thousands of keys needs.
-const STORM: (u64, u64) = (100_000, 1_000);
+const EVENT_RATE_BASE: u64 = 100_000;
+const EVENT_RATE_PER_PAIR: u64 = 1_000;
 
 /// The result of a checked run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -69,12 +70,12 @@ pub fn check(scenario: &Scenario) -> Result<Checked, ScenarioError> {
 
 /// Like [`check`], for a scenario with conditions.
 pub fn check_extended(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(scenario, disk::honest)?.checked(false))
+    Ok(Run::new(scenario, disk::honest)?.run_to_result(false))
 }
 
 /// Like [`check_until_settled`], for a scenario with conditions.
 pub fn check_extended_until_settled(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(scenario, disk::honest)?.checked(true))
+    Ok(Run::new(scenario, disk::honest)?.run_to_result(true))
 }
 
 /// Like [`check`], but stops early once all properties have held for several rounds after the last action.
@@ -87,7 +88,7 @@ pub fn check_until_settled(scenario: &Scenario) -> Result<Checked, ScenarioError
 
 /// Like [`check_until_settled`], but uses `storage` to recover data after power failures.
 pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(&scenario.clone().into(), storage)?.checked(true))
+    Ok(Run::new(&scenario.clone().into(), storage)?.run_to_result(true))
 }
 
 struct Run {
@@ -100,13 +101,13 @@ struct Run {
     checkers: Vec<Box<dyn Checker>>,
     /// For each node, the hash, tombstone count and generation of its store when it was last compared with
     /// the reference model. Used to skip unchanged stores.
-    compared: Vec<Option<(StateHash, usize, Generation)>>,
+    compared_versions: Vec<Option<(StateHash, usize, Generation)>>,
     /// The last time at which a node restarted with its data.
     recovered_at: Option<Instant>,
     /// The time since which all liveness properties have held.
     settled_at: Option<Instant>,
     /// Total number of messages that had been sent when the cluster converged (at `settled_at`).
-    sent_by_then: u64,
+    messages_when_settled: u64,
 }
 
 impl Run {
@@ -147,54 +148,54 @@ impl Run {
             ledger,
             fault_history,
             checkers,
-            compared: vec![None; scenario.nodes as usize],
+            compared_versions: vec![None; scenario.nodes as usize],
             recovered_at: None,
             acts: acts.into_iter().peekable(),
             settled_at: None,
-            sent_by_then: 0,
+            messages_when_settled: 0,
             sim,
         })
     }
 
-    fn checked(mut self, early: bool) -> Checked {
-        let violation = self.play(early).err();
+    fn run_to_result(mut self, stop_when_settled: bool) -> Checked {
+        let violation = self.run_checks(stop_when_settled).err();
         let Totals { events, messages, .. } = self.sim.totals();
-        let fault_history = self.fault_history.of(&self.sim);
+        let fault_history = self.fault_history.deadlines(&self.sim);
         let quiet = fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
         let settled = quiet || self.settled_at.is_some();
-        Checked { violation, settled, writes: self.ledger.ops().len() as u32, events, messages }
+        Checked { violation, settled, writes: self.ledger.writes().len() as u32, events, messages }
     }
 
-    fn play(&mut self, early: bool) -> Result<(), Violation> {
+    fn run_checks(&mut self, stop_when_settled: bool) -> Result<(), Violation> {
         for node in 0..self.sim.nodes() {
-            self.see(node)?;
+            self.update_ledger(node)?;
         }
         self.take_records()?;
         loop {
             let act_at = self.acts.peek().map(|timed| Instant::ZERO + timed.at_us);
             let next = act_at.unwrap_or(self.end).min(self.check_at).min(self.end);
-            let storm = STORM.0 + STORM.1 * u64::from(self.sim.nodes()).pow(2);
+            let events_max = EVENT_RATE_BASE + EVENT_RATE_PER_PAIR * u64::from(self.sim.nodes()).pow(2);
             let before = self.sim.totals().events;
             while self.sim.run_until(next, EVENTS_MAX) == EVENTS_MAX {
                 let events = self.sim.totals().events - before;
-                if events > storm {
+                if events > events_max {
                     let what = format!("message loop: {events} events in one second");
                     return Err(self.violation(Property::Bounded, what));
                 }
                 self.take_records()?;
-                if let Some((node, due)) = self.sim.stuck() {
+                if let Some(TimerLoop { node, due }) = self.sim.timer_loop() {
                     let what = format!("{} is stuck in a timer loop: {due:?}", self.sim.node(node).id);
                     return Err(self.violation(Property::Bounded, what));
                 }
             }
             self.take_records()?;
             if act_at == Some(next) {
-                self.act()?;
+                self.apply_next_act()?;
             } else {
-                self.look()?;
+                self.check_periodically()?;
                 self.check_at = next + CHECK_INTERVAL;
-                if next == self.end || (self.has_stayed_settled() && early) {
-                    return self.is_quiet();
+                if next == self.end || (self.has_stayed_settled() && stop_when_settled) {
+                    return self.check_idle_traffic();
                 }
             }
         }
@@ -202,8 +203,23 @@ impl Run {
 
     /// Updates `settled_at`, and returns `true` if all liveness properties have held for long enough.
     fn has_stayed_settled(&mut self) -> bool {
-        let now = self.sim.now();
-        let fault_history = self.fault_history.of(&self.sim).filter(|_| self.acts.peek().is_none());
+        let Some(disturbed_at) = self.last_disturbance_if_settled() else {
+            self.settled_at = None;
+            return false;
+        };
+        if self.settled_at.is_none_or(|settled_at| settled_at < disturbed_at) {
+            self.settled_at = Some(self.sim.now());
+            self.messages_when_settled = self.sim.totals().messages;
+        }
+        self.has_observed_long_enough()
+    }
+
+    /// Returns the time of the last disturbance, if all faults have ended and all liveness properties hold.
+    fn last_disturbance_if_settled(&mut self) -> Option<Instant> {
+        let (disturbed_at, _) = self.fault_history.deadlines(&self.sim)?;
+        if self.acts.peek().is_some() || self.sim.now() < disturbed_at {
+            return None;
+        }
         let view = View {
             sim: &self.sim,
             ledger: &self.ledger,
@@ -213,29 +229,28 @@ impl Run {
         };
         // This calls `on_check` a second time at the same instant. That is safe, because a repeated call does
         // not change the state of a checker.
-        let since = fault_history.map(|(since, _)| since).filter(|since| now >= *since);
-        let since = since.filter(|_| self.checkers.iter_mut().all(|checker| checker.on_check(&view).is_ok()));
-        let settled = since.is_some();
-        self.settled_at = self.settled_at.filter(|at| since.is_some_and(|since| since <= *at));
-        if settled && self.settled_at.is_none() {
-            (self.settled_at, self.sent_by_then) = (Some(now), self.sim.totals().messages);
+        for checker in &mut self.checkers {
+            checker.on_check(&view).ok()?;
         }
-        self.has_rested()
+        Some(disturbed_at)
     }
 
     /// Returns `true` if the cluster has been settled long enough for delayed effects of earlier faults to
     /// appear.
-    fn has_rested(&self) -> bool {
+    fn has_observed_long_enough(&self) -> bool {
         let observation_period =
             self.fault_history.observation_period(self.sim.nodes()) + self.fault_history.forgets_within();
         self.settled_at.is_some_and(|since| self.sim.now().since(since) >= observation_period)
     }
 
     /// Checks that the settled cluster sent no more messages than its gossip rounds require.
-    fn is_quiet(&self) -> Result<(), Violation> {
-        let Some(since) = self.settled_at.filter(|_| self.has_rested()) else { return Ok(()) };
-        let sent = self.sim.totals().messages - self.sent_by_then;
-        let most = self.fault_history.messages_at_rest(self.sim.up(), self.sim.now().since(since));
+    fn check_idle_traffic(&self) -> Result<(), Violation> {
+        let Some(since) = self.settled_at else { return Ok(()) };
+        if !self.has_observed_long_enough() {
+            return Ok(());
+        }
+        let sent = self.sim.totals().messages - self.messages_when_settled;
+        let most = self.fault_history.idle_messages_max(self.sim.up(), self.sim.now().since(since));
         if sent <= most {
             return Ok(());
         }
@@ -246,9 +261,9 @@ impl Run {
     }
 
     /// Applies the next action of the scenario.
-    fn act(&mut self) -> Result<(), Violation> {
+    fn apply_next_act(&mut self) -> Result<(), Violation> {
         let Some(Timed { act, .. }) = self.acts.next() else { return Ok(()) };
-        let before = self.ledger.before(&act, &self.sim);
+        let before = self.ledger.before_write(&act, &self.sim);
         let done = self.sim.apply(act.clone()).is_ok();
         self.fault_history.on_act(&act, self.sim.now());
         if let Act::Network(_) = act {
@@ -266,7 +281,7 @@ impl Run {
         };
         self.checkers.iter_mut().for_each(|checker| checker.on_act(&act, &view));
         if let (Some(before), true) = (before, done) {
-            let outcome = self.ledger.after(before, &act, &self.sim);
+            let outcome = self.ledger.after_write(before, &act, &self.sim);
             outcome.map_err(|what| self.violation(Property::Backwards, what))?;
         }
         self.take_records()
@@ -287,7 +302,7 @@ impl Run {
                 if let TraceEvent::Recovered { .. } = record.event {
                     self.recovered_at = Some(record.at);
                 }
-                self.see(node)?;
+                self.update_ledger(node)?;
             }
             if let TraceEvent::Node(Event::Stopped) = record.event
                 && let Some(node) = record.node.as_ref().and_then(|id| self.sim.index_of(id))
@@ -304,7 +319,7 @@ impl Run {
     fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {
         // Update the ledger for every node first, because other nodes may have received writes whose trace
         // records have not been processed yet.
-        (0..self.sim.nodes()).try_for_each(|node| self.see(node))?;
+        (0..self.sim.nodes()).try_for_each(|node| self.update_ledger(node))?;
         self.run_hook(&[], |checker, view| checker.on_stopped(node, view))
     }
 
@@ -329,12 +344,12 @@ impl Run {
         Ok(())
     }
 
-    fn see(&mut self, node: u32) -> Result<(), Violation> {
-        let outcome = self.ledger.look(node, &self.sim);
+    fn update_ledger(&mut self, node: u32) -> Result<(), Violation> {
+        let outcome = self.ledger.update_seen_writes(node, &self.sim);
         outcome.map_err(|what| self.violation(Property::Backwards, what))
     }
 
-    fn look(&mut self) -> Result<(), Violation> {
+    fn check_periodically(&mut self) -> Result<(), Violation> {
         let mismatches = self.compare();
         self.run_hook(&mismatches, |checker, view| checker.on_check(view))
     }
@@ -342,25 +357,31 @@ impl Run {
     /// Compares each store that may have changed with the reference model.
     fn compare(&mut self) -> Vec<(u32, Key, Mismatch)> {
         let mut mismatches = Vec::new();
-        let (now, slack) = (self.sim.now(), self.fault_history.expiry_error_max(self.sim.nodes()));
+        let (now, expiry_tolerance) = (self.sim.now(), self.fault_history.expiry_error_max(self.sim.nodes()));
         // After a node restarts with its data, expired values may stay readable for a while, on that node and
         // on peers that it syncs with. The node does not expire them until a peer has confirmed their expiry
         // times, because its own clock may be wrong. Expiry is not checked during this period.
-        let in_doubt = Duration::from_micros(DOUBTED_MAX.as_micros().saturating_add(slack.as_micros()));
+        let in_doubt =
+            Duration::from_micros(DOUBTED_MAX.as_micros().saturating_add(expiry_tolerance.as_micros()));
         let is_in_doubt = self.recovered_at.is_some_and(|at| now.since(at) <= in_doubt);
-        let moment = Moment { now, slack: if is_in_doubt { Duration::from_micros(u64::MAX) } else { slack } };
+        let moment = ReadTime {
+            now,
+            expiry_tolerance: if is_in_doubt { Duration::from_micros(u64::MAX) } else { expiry_tolerance },
+        };
         for node in self.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let store = engine.state();
             let depends = Some((store.version().hash, store.deletes(), store.writer().generation));
-            let compared = &mut self.compared[node.index as usize];
-            if *compared == depends && !self.ledger.any_expires() {
+            let compared_versions = &mut self.compared_versions[node.index as usize];
+            if *compared_versions == depends && !self.ledger.any_expires() {
                 continue;
             }
-            *compared = depends;
-            let holds = self.ledger.holds(node.index);
-            for (key, ops) in self.ledger.keys() {
-                if let Some(mismatch) = expected::compare(&self.ledger, (key, ops), holds, store, moment) {
+            *compared_versions = depends;
+            let seen_writes = self.ledger.seen_writes(node.index);
+            for (key, writes) in self.ledger.keys() {
+                if let Some(mismatch) =
+                    expected::compare(&self.ledger, (key, writes), seen_writes, store, moment)
+                {
                     mismatches.push((node.index, key.clone(), mismatch));
                 }
             }
@@ -421,7 +442,7 @@ mod tests {
             let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
             let mut run = Run::new(&actual.into(), disk::honest).expect("the scenario is valid");
             run.checkers = vec![Box::new(Broadcast::new(&expected.clone().into()))];
-            run.checked(true).violation.map_or(String::new(), |violation| violation.what)
+            run.run_to_result(true).violation.map_or(String::new(), |violation| violation.what)
         };
         let is_missed = |seed: &u64| {
             outcome(&swarm::broadcast_scenario(*seed), Strategy::Random).contains("did not reach")

@@ -20,13 +20,13 @@ impl Checker for Services {
         let mut pairs = view.sim.iter().flat_map(|at| view.sim.iter().map(move |of| (at, of)));
         // While frames are lost, an outbound-only node can change its hubs at any time.
         let are_hubs_stable = view.fault_history.false_positive_duration(view.sim.nodes()).is_zero();
-        pairs.find_map(|(at, of)| wrong(&at, &of, are_hubs_stable)).map_or(Ok(()), Err)
+        pairs.find_map(|(at, of)| find_mismatch(&at, &of, are_hubs_stable)).map_or(Ok(()), Err)
     }
 }
 
 /// Compares the tags and services that node `at` has recorded for node `of` with the actual state of `of`.
 /// Returns a description of the difference, if there is one.
-fn wrong(at: &NodeView<'_>, of: &NodeView<'_>, are_hubs_stable: bool) -> Option<String> {
+fn find_mismatch(at: &NodeView<'_>, of: &NodeView<'_>, are_hubs_stable: bool) -> Option<String> {
     let held = record(at, of)?;
     let Some(own) = record(of, of) else {
         let mut services = at.engine?.services().filter(|(node, _)| *node == of.id);

@@ -6,7 +6,7 @@
 //!
 //! [`Property`] is released and cannot gain a variant, so violations are reported as [`Property::Survived`].
 
-use super::bits::Bits;
+use super::bits::BitSet;
 use super::{Checker, Property, View};
 use crate::scenario::Act;
 use crate::sim::NodeView;
@@ -18,21 +18,21 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct Synced {
     /// The writes that each node had seen before the current batch of trace records.
-    seen: BTreeMap<NodeId, Bits>,
+    seen: BTreeMap<NodeId, BitSet>,
     /// For each pair of receiver and sender, the writes that the sender had seen when it sent its first delta
     /// to that receiver.
-    offered: BTreeMap<(NodeId, NodeId), Bits>,
+    offered_writes: BTreeMap<(NodeId, NodeId), BitSet>,
     /// For each node, the peer from which it was last observed to be copying its initial data.
     sources: BTreeMap<NodeId, NodeId>,
     /// The nodes whose first sync has completed and has been verified since they last started.
-    checked: BTreeSet<NodeId>,
+    verified_nodes: BTreeSet<NodeId>,
     /// The writes that all nodes had seen when a rolling restart stopped one of them.
-    replicated: Bits,
+    replicated_writes: BitSet,
     /// The node that is being restarted, and its generation before the restart.
-    restarting: Option<(u32, Generation)>,
+    restarting: Option<Restart>,
     /// Whether any node has crashed, or has left while another node was not synced. The rolling restart
     /// guarantee then no longer applies.
-    is_disorderly: bool,
+    has_unsafe_restart: bool,
 }
 
 /// Returns `true` if the node has completed its first sync, so that a rolling restart may stop the next node.
@@ -47,12 +47,17 @@ fn has_synced(node: &NodeView<'_>) -> bool {
 }
 
 /// Returns the first of `writes` that the node's store has not seen.
-fn first_missing(writes: &Bits, node: &NodeView<'_>, view: &View<'_>) -> Option<usize> {
+fn first_missing(writes: &BitSet, node: &NodeView<'_>, view: &View<'_>) -> Option<usize> {
     let store = node.engine?.state();
-    let mut ops = view.ledger.ops().iter().enumerate();
-    ops.position(|(at, op)| {
+    let mut recorded = view.ledger.writes().iter().enumerate();
+    recorded.position(|(at, op)| {
         writes.contains(at) && !store.has_seen(&op.dot.writer, op.dot.sequence, &op.place)
     })
+}
+
+struct Restart {
+    node: u32,
+    old_generation: Generation,
 }
 
 impl Checker for Synced {
@@ -69,11 +74,15 @@ impl Checker for Synced {
         let is_previous_done = self.restarting.is_none();
         if view.sim.nodes() > 1 && is_previous_done && others.all(|other| has_synced(&other)) {
             let is_everywhere =
-                |at: &usize| (0..view.sim.nodes()).all(|node| view.ledger.holds(node).contains(*at));
-            self.replicated.extend(&(0..view.ledger.ops().len()).filter(is_everywhere).collect());
-            self.restarting = view.sim.node(*node).engine.map(|engine| (*node, engine.config().generation));
+                |at: &usize| (0..view.sim.nodes()).all(|node| view.ledger.seen_writes(node).contains(*at));
+            self.replicated_writes.extend(&(0..view.ledger.writes().len()).filter(is_everywhere).collect());
+            self.restarting = view
+                .sim
+                .node(*node)
+                .engine
+                .map(|engine| Restart { node: *node, old_generation: engine.config().generation });
         } else {
-            self.is_disorderly = true;
+            self.has_unsafe_restart = true;
         }
     }
 
@@ -81,25 +90,25 @@ impl Checker for Synced {
         let Some(node) = &record.node else { return Ok(()) };
         match &record.event {
             TraceEvent::Node(Event::Sent { to: Some(to), kind: MessageKind::Delta, .. })
-                if !self.checked.contains(to) =>
+                if !self.verified_nodes.contains(to) =>
             {
                 let seen = || self.seen.get(node).cloned().unwrap_or_default();
-                self.offered.entry((to.clone(), node.clone())).or_insert_with(seen);
+                self.offered_writes.entry((to.clone(), node.clone())).or_insert_with(seen);
             }
             TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => {
                 self.seen.remove(node);
                 self.sources.remove(node);
-                self.checked.remove(node);
-                self.offered.retain(|(to, _), _| to != node);
+                self.verified_nodes.remove(node);
+                self.offered_writes.retain(|(to, _), _| to != node);
                 // Deltas that this node sent before its restart may never have arrived. Stop expecting their
                 // writes at the receivers, unless a receiver chose this node as its sync source.
-                for ((to, from), writes) in &mut self.offered {
+                for ((to, from), writes) in &mut self.offered_writes {
                     if from == node && self.sources.get(to) != Some(node) {
-                        *writes = Bits::default();
+                        *writes = BitSet::default();
                     }
                 }
             }
-            TraceEvent::Crashed => self.is_disorderly = true,
+            TraceEvent::Crashed => self.has_unsafe_restart = true,
             _ => {}
         }
         Ok(())
@@ -109,41 +118,44 @@ impl Checker for Synced {
         for node in view.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let status = engine.sync_status();
-            let holds = view.ledger.holds(node.index);
-            if self.seen.get(node.id) != Some(holds) {
-                self.seen.insert(node.id.clone(), holds.clone());
+            let seen_writes = view.ledger.seen_writes(node.index);
+            if self.seen.get(node.id) != Some(seen_writes) {
+                self.seen.insert(node.id.clone(), seen_writes.clone());
             }
-            let Some(source) = status.source.as_ref().filter(|_| !self.checked.contains(node.id)) else {
+            let Some(source) = status.source.as_ref() else { continue };
+            if self.verified_nodes.contains(node.id) {
                 continue;
-            };
+            }
             self.sources.insert(node.id.clone(), source.clone());
             if status.state != SyncState::Synced {
                 continue;
             }
-            self.checked.insert(node.id.clone());
-            let offered = self.offered.get(&(node.id.clone(), source.clone()));
-            if let Some(missing) = offered.and_then(|writes| first_missing(writes, &node, view)) {
+            self.verified_nodes.insert(node.id.clone());
+            let offered_writes = self.offered_writes.get(&(node.id.clone(), source.clone()));
+            if let Some(missing) = offered_writes.and_then(|writes| first_missing(writes, &node, view)) {
                 let missing = view.ledger.describe(missing, view.sim);
                 return Err(format!(
                     "{} reports synced without {missing}, which its source {source} had",
                     node.id
                 ));
             }
-            self.restarting.take_if(|(index, old)| *index == node.index && *old < engine.config().generation);
+            self.restarting.take_if(|restart| {
+                restart.node == node.index && restart.old_generation < engine.config().generation
+            });
         }
         Ok(())
     }
 
     fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        if self.is_disorderly {
+        if self.has_unsafe_restart {
             return Ok(());
         }
-        let mut remaining = Bits::default();
+        let mut remaining = BitSet::default();
         view.sim
             .iter()
             .filter(|node| node.up)
-            .for_each(|node| remaining.extend(view.ledger.holds(node.index)));
-        match self.replicated.first_beyond(&remaining) {
+            .for_each(|node| remaining.extend(view.ledger.seen_writes(node.index)));
+        match self.replicated_writes.first_not_in(&remaining) {
             Some(lost) => Err(format!("a rolling restart lost {}", view.ledger.describe(lost, view.sim))),
             None => Ok(()),
         }

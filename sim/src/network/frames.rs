@@ -21,7 +21,7 @@ pub(crate) struct Flight {
     pub(crate) to: u32,
     /// The end of the link that receives the frame: 0 for the dialling end, 1 for the accepting end.
     pub(crate) end: u8,
-    pub(crate) tag: Tag,
+    pub(crate) tag: FrameMetadata,
     pub(crate) sent_at: Instant,
     pub(super) written_at: Instant,
     pub(crate) arrives_at: Instant,
@@ -43,7 +43,7 @@ pub(crate) struct Sent {
 
 /// Metadata of a frame, as reported by the sending engine.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Tag {
+pub(crate) struct FrameMetadata {
     pub(crate) number: u64,
     pub(crate) kind: MessageKind,
     pub(crate) cause: Cause,
@@ -55,7 +55,7 @@ impl Connections {
     pub(crate) fn send(
         &mut self,
         (link, from_end): (u64, u8),
-        tag: Tag,
+        tag: FrameMetadata,
         frame: Bytes,
         now: Instant,
         queue: &mut Queue,
@@ -63,12 +63,12 @@ impl Connections {
         let end = 1 - from_end;
         let ends = self.links.get(&link)?.ends;
         let (from, to) = (ends[usize::from(from_end)].node, ends[usize::from(end)].node);
-        let late = self.paths.late(to).map(|by| by.draw(&mut self.latency_rng));
-        let travel = self.latency(from, to) + late.unwrap_or_default();
+        let read_delay = self.paths.read_delay(to).map(|by| by.draw(&mut self.latency_rng));
+        let travel = self.latency(from, to) + read_delay.unwrap_or_default();
         let is_gossip = tag.kind != MessageKind::Hello;
-        let happens = |dice: &mut Rng, ppm: u32| ppm > 0 && is_gossip && dice.chance(ppm);
+        let happens = |rng: &mut Rng, ppm: u32| ppm > 0 && is_gossip && rng.chance(ppm);
         let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
-        let late = happens(&mut self.reorder_rng, self.network.reorder_ppm);
+        let read_delay = happens(&mut self.reorder_rng, self.network.reorder_ppm);
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
         let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(&link)?.is_unmapped) {
             (true, _) => Some(Fate::Cut),
@@ -76,7 +76,7 @@ impl Connections {
             (false, false) => None,
         };
         let (leaves_at, written_at) = self.write(link, end, frame.len() as u64, now);
-        let arrives_at = if late {
+        let arrives_at = if read_delay {
             let network = self.network.latency;
             leaves_at + travel + network.draw(&mut self.reorder_rng) + network.draw(&mut self.reorder_rng)
         } else {
@@ -98,21 +98,21 @@ impl Connections {
         if twice && lost.is_none() {
             let arrives_at = arrives_at + self.network.latency.draw(&mut self.duplicate_rng);
             let frame = flight.frame.clone();
-            self.fly(Flight { frame, ..flight }, queue);
-            self.fly(Flight { arrives_at, copy: true, ..flight }, queue);
+            self.schedule_arrival(Flight { frame, ..flight }, queue);
+            self.schedule_arrival(Flight { arrives_at, copy: true, ..flight }, queue);
         } else {
-            self.fly(flight, queue);
+            self.schedule_arrival(flight, queue);
         }
         if lost == Some(Fate::Cut) || self.paths.is_cut(to, from) {
-            self.doom(link, now, queue);
+            self.schedule_break(link, now, queue);
         }
         Some(Sent { copies: if twice && lost.is_none() { 2 } else { 1 }, written_at })
     }
 
-    fn fly(&mut self, flight: Flight, queue: &mut Queue) {
-        self.flights_made += 1;
-        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.flights_made });
-        self.flights.insert(self.flights_made, flight);
+    fn schedule_arrival(&mut self, flight: Flight, queue: &mut Queue) {
+        self.flight_count += 1;
+        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.flight_count });
+        self.flights.insert(self.flight_count, flight);
     }
 
     /// Reserves bandwidth for a frame towards `end`. Returns the time at which the frame departs and the time
@@ -120,37 +120,37 @@ impl Connections {
     /// write.
     fn write(&mut self, link: u64, end: u8, bytes: u64, now: Instant) -> (Instant, Option<Instant>) {
         let bandwidth = self.network.bandwidth_bytes_per_s;
-        let Some(made) = self.links.get_mut(&link) else { return (now, Some(now)) };
+        let Some(connection) = self.links.get_mut(&link) else { return (now, Some(now)) };
         let end = usize::from(end);
-        let start = now.max(made.busy_until[end]);
+        let start = now.max(connection.busy_until[end]);
         let takes_us = match bandwidth {
             0 => 0,
             _ => (bytes * 1_000_000).div_ceil(bandwidth),
         };
         let leaves_at = start + Duration::from_micros(takes_us);
-        made.busy_until[end] = leaves_at;
-        let held_up = made.unread_bytes[end] >= RECEIVE_BUFFER_BYTES;
-        made.held_up[end] += u32::from(held_up);
-        (leaves_at, (!held_up).then_some(leaves_at))
+        connection.busy_until[end] = leaves_at;
+        let blocked_writes = connection.unread_bytes[end] >= RECEIVE_BUFFER_BYTES;
+        connection.blocked_writes[end] += u32::from(blocked_writes);
+        (leaves_at, (!blocked_writes).then_some(leaves_at))
     }
 
     /// Adds `bytes` to the receive buffer at one end of a link, for a frame that the process has not read
     /// yet.
     pub(crate) fn leave_unread(&mut self, link: u64, end: u8, bytes: usize) {
-        if let Some(made) = self.links.get_mut(&link) {
-            made.unread_bytes[usize::from(end)] += bytes as u64;
+        if let Some(connection) = self.links.get_mut(&link) {
+            connection.unread_bytes[usize::from(end)] += bytes as u64;
         }
     }
 
     /// Removes `bytes` from the receive buffer at one end of a link. If the buffer is then no longer full,
     /// the sender's blocked writes complete.
     pub(crate) fn read(&mut self, link: u64, end: u8, bytes: usize, now: Instant, queue: &mut Queue) {
-        let Some(made) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(&link) else { return };
         let at = usize::from(end);
-        made.unread_bytes[at] = made.unread_bytes[at].saturating_sub(bytes as u64);
-        if made.unread_bytes[at] < RECEIVE_BUFFER_BYTES {
-            for _ in 0..core::mem::take(&mut made.held_up[at]) {
-                queue.push(now.max(made.busy_until[at]), Scheduled::Written { link, end: 1 - end });
+        connection.unread_bytes[at] = connection.unread_bytes[at].saturating_sub(bytes as u64);
+        if connection.unread_bytes[at] < RECEIVE_BUFFER_BYTES {
+            for _ in 0..core::mem::take(&mut connection.blocked_writes[at]) {
+                queue.push(now.max(connection.busy_until[at]), Scheduled::Written { link, end: 1 - end });
             }
         }
     }
@@ -158,8 +158,8 @@ impl Connections {
     /// Returns the time at which a frame reaches one end of a link. This is `at`, or later if the frame would
     /// otherwise overtake an earlier one.
     pub(super) fn arrival(&mut self, link: u64, end: u8, at: Instant, lost: bool) -> Instant {
-        let Some(made) = self.links.get_mut(&link) else { return at };
-        let last = &mut made.last_arrival[usize::from(end)];
+        let Some(connection) = self.links.get_mut(&link) else { return at };
+        let last = &mut connection.last_arrival[usize::from(end)];
         let arrives = at.max(*last);
         if !lost {
             *last = arrives;
@@ -169,7 +169,7 @@ impl Connections {
 
     /// Removes an arriving frame from the network. The frame is marked as lost if its receiving end is
     /// closed.
-    pub(crate) fn land(&mut self, flight: u64) -> Option<(Flight, LinkId)> {
+    pub(crate) fn take_arrived_frame(&mut self, flight: u64) -> Option<(Flight, LinkId)> {
         let mut flight = self.flights.remove(&flight)?;
         let end = self.links.get(&flight.link).map(|link| link.ends[usize::from(flight.end)]);
         let listening = end.filter(|end| end.open);

@@ -24,7 +24,7 @@ mod frames;
 mod nat;
 mod paths;
 
-pub(crate) use frames::{Flight, Tag};
+pub(crate) use frames::{Flight, FrameMetadata};
 
 use crate::latency::Latency;
 use crate::queue::{CloseReason, Queue, Scheduled};
@@ -71,9 +71,9 @@ pub(crate) struct Link {
     unread_bytes: [u64; 2],
     /// For each end of the link, the number of frames to it whose sender is blocked because its receive
     /// buffer is full.
-    held_up: [u32; 2],
+    blocked_writes: [u32; 2],
     /// Whether the link lost a frame on a cut path and will therefore break.
-    doomed: bool,
+    will_break: bool,
     /// Whether a NAT router has lost the mapping of the link, and drops its frames and its close.
     is_unmapped: bool,
     /// The close reason, if an end closed the link.
@@ -89,27 +89,27 @@ pub(crate) struct Connections {
     duplicate_rng: Rng,
     reorder_rng: Rng,
     links: BTreeMap<u64, Link>,
-    links_made: u64,
+    link_count: u64,
     flights: BTreeMap<u64, Flight>,
-    flights_made: u64,
+    flight_count: u64,
 }
 
 impl Connections {
     /// Creates a network without cuts. Each kind of random decision has its own generator, so that changing
     /// the loss rate does not change the sampled latencies.
     pub(crate) fn new(network: Network, seed: u64) -> Self {
-        let dice = |what| Rng::new(rumormill_core::hash::part(what, &[seed]));
+        let rng = |what| Rng::new(rumormill_core::hash::part(what, &[seed]));
         Self {
             network,
             paths: Paths::default(),
-            latency_rng: dice("latency"),
-            loss_rng: dice("loss"),
-            duplicate_rng: dice("duplicate"),
-            reorder_rng: dice("reorder"),
+            latency_rng: rng("latency"),
+            loss_rng: rng("loss"),
+            duplicate_rng: rng("duplicate"),
+            reorder_rng: rng("reorder"),
             links: BTreeMap::new(),
-            links_made: 0,
+            link_count: 0,
             flights: BTreeMap::new(),
-            flights_made: 0,
+            flight_count: 0,
         }
     }
 
@@ -136,24 +136,24 @@ impl Connections {
         now: Instant,
         queue: &mut Queue,
     ) -> u64 {
-        self.links_made += 1;
-        let link = self.links_made;
+        self.link_count += 1;
+        let link = self.link_count;
         let arrives = now + self.latency(from, to.unwrap_or(from));
         let other = End { node: to.unwrap_or(from), id: LinkId::Accepted(0), open: false };
         let ends = [End { node: from, id, open: true }, other];
-        let made = Link {
+        let connection = Link {
             ends,
             dialed_at: now,
             up: false,
             last_arrival: [now, arrives],
             busy_until: [now; 2],
             unread_bytes: [0; 2],
-            held_up: [0; 2],
-            doomed: false,
+            blocked_writes: [0; 2],
+            will_break: false,
             is_unmapped: false,
             closed: None,
         };
-        self.links.insert(link, made);
+        self.links.insert(link, connection);
         match to {
             None => queue.push(arrives, Scheduled::Refused { link, timed_out: false }),
             Some(to) if self.paths.is_cut(from, to) => self.time_out(link, now, queue),
@@ -163,14 +163,20 @@ impl Connections {
     }
 
     /// Responds to a connection request. `accepted` is the link ID at the accepting end, or `None` to refuse.
-    pub(crate) fn answer(&mut self, link: u64, accepted: Option<LinkId>, now: Instant, queue: &mut Queue) {
-        let Some([dialer, other]) = self.links.get(&link).map(|made| made.ends) else { return };
+    pub(crate) fn respond_to_dial(
+        &mut self,
+        link: u64,
+        accepted: Option<LinkId>,
+        now: Instant,
+        queue: &mut Queue,
+    ) {
+        let Some([dialer, other]) = self.links.get(&link).map(|connection| connection.ends) else { return };
         let back = now + self.latency(other.node, dialer.node);
-        let Some(made) = self.links.get_mut(&link) else { return };
+        let Some(connection) = self.links.get_mut(&link) else { return };
         match accepted {
             Some(id) => {
-                (made.ends[1].id, made.ends[1].open) = (id, true);
-                made.last_arrival[0] = back;
+                (connection.ends[1].id, connection.ends[1].open) = (id, true);
+                connection.last_arrival[0] = back;
                 queue.push(back, Scheduled::Accepted { link });
             }
             None => queue.push(back, Scheduled::Refused { link, timed_out: false }),
@@ -179,42 +185,42 @@ impl Connections {
 
     /// Marks a link as established, once the dialling end has learned that its request was accepted.
     pub(crate) fn accept(&mut self, link: u64) {
-        if let Some(made) = self.links.get_mut(&link) {
-            made.up = true;
+        if let Some(connection) = self.links.get_mut(&link) {
+            connection.up = true;
         }
     }
 
     /// Schedules the timeout of a connection request that will not be answered in time.
     pub(crate) fn time_out(&mut self, link: u64, now: Instant, queue: &mut Queue) {
-        let Some(made) = self.links.get(&link) else { return };
-        let at = (made.dialed_at + CONNECT_TIMEOUT).max(now);
+        let Some(connection) = self.links.get(&link) else { return };
+        let at = (connection.dialed_at + CONNECT_TIMEOUT).max(now);
         queue.push(at, Scheduled::Refused { link, timed_out: true });
     }
 
-    /// Closes one end of a link immediately and schedules the notification of the other end. `said` is the
+    /// Closes one end of a link immediately and schedules the notification of the other end. `refusal` is the
     /// close reason, or `None` if the host crashed.
-    pub(crate) fn shut(
+    pub(crate) fn close_end(
         &mut self,
         (link, end): (u64, u8),
-        said: Option<Refusal>,
+        refusal: Option<Refusal>,
         now: Instant,
         queue: &mut Queue,
     ) {
         let other = 1 - end;
-        let Some(ends) = self.links.get(&link).map(|made| made.ends) else { return };
+        let Some(ends) = self.links.get(&link).map(|connection| connection.ends) else { return };
         let travel = self.latency(ends[usize::from(end)].node, ends[usize::from(other)].node);
-        let why = if said.is_some() { CloseReason::Closed } else { CloseReason::Reset };
-        let Some(made) = self.links.get_mut(&link) else { return };
-        made.closed = said;
+        let why = if refusal.is_some() { CloseReason::Closed } else { CloseReason::Reset };
+        let Some(connection) = self.links.get_mut(&link) else { return };
+        connection.closed = refusal;
         if why == CloseReason::Reset {
             // A crashed host discards the frames that it had not finished writing, so the reset has to wait
             // only for frames that were fully written.
             let sent = self.flights.values().filter(|flight| flight.link == link && flight.end == other);
             let written = sent.filter(|flight| flight.written_at <= now).map(|flight| flight.arrives_at);
-            made.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
+            connection.last_arrival[usize::from(other)] = written.max().unwrap_or(now);
         }
         // The other end needs no notification if it has not accepted the link.
-        if made.ends[usize::from(other)].open && !made.is_unmapped {
+        if connection.ends[usize::from(other)].open && !connection.is_unmapped {
             let at = self.arrival(link, other, now + travel, false);
             queue.push(at, Scheduled::Broken { link, end: other, why });
         }
@@ -232,34 +238,34 @@ impl Connections {
         now: Instant,
         queue: &mut Queue,
     ) -> Option<(End, Option<Refusal>)> {
-        let made = self.links.get(&link)?;
-        let (told, other) = (made.ends[usize::from(end)], made.ends[usize::from(1 - end)]);
-        if !told.open {
+        let connection = self.links.get(&link)?;
+        let (notified, other) = (connection.ends[usize::from(end)], connection.ends[usize::from(1 - end)]);
+        if !notified.open {
             return None;
         }
-        if why != CloseReason::Cut && self.paths.is_cut(other.node, told.node) {
+        if why != CloseReason::Cut && self.paths.is_cut(other.node, notified.node) {
             queue.push(now + LINK_TIMEOUT, Scheduled::Broken { link, end, why: CloseReason::Cut });
             return None;
         }
-        let said = made.closed.clone().filter(|_| why == CloseReason::Closed);
+        let refusal = if why == CloseReason::Closed { connection.closed.clone() } else { None };
         self.end(link, end);
-        Some((told, said))
+        Some((notified, refusal))
     }
 
     /// Closes the dialling end of a link whose connection request failed. Returns that end if it was still
     /// open.
     pub(crate) fn refuse(&mut self, link: u64) -> Option<End> {
-        let made = self.links.get(&link).filter(|made| !made.up)?;
-        let dialer = made.ends[0];
+        let connection = self.links.get(&link).filter(|connection| !connection.up)?;
+        let dialer = connection.ends[0];
         self.end(link, 0);
         dialer.open.then_some(dialer)
     }
 
     /// Marks an end as closed, and removes the link once both ends are closed.
     fn end(&mut self, link: u64, end: u8) {
-        let Some(made) = self.links.get_mut(&link) else { return };
-        made.ends[usize::from(end)].open = false;
-        if made.ends.iter().all(|end| !end.open) {
+        let Some(connection) = self.links.get_mut(&link) else { return };
+        connection.ends[usize::from(end)].open = false;
+        if connection.ends.iter().all(|end| !end.open) {
             self.links.remove(&link);
         }
     }
@@ -276,18 +282,18 @@ impl Connections {
             _ => {}
         }
         let paths = &self.paths;
-        let mut doomed = Vec::new();
+        let mut will_break = Vec::new();
         for flight in self.flights.values_mut().filter(|flight| flight.lost.is_none()) {
             let (there, back) = (paths.is_cut(flight.from, flight.to), paths.is_cut(flight.to, flight.from));
             if there {
                 flight.lost = Some(Fate::Cut);
             }
             if there || back {
-                doomed.push(flight.link);
+                will_break.push(flight.link);
             }
         }
-        for link in doomed {
-            self.doom(link, now, queue);
+        for link in will_break {
+            self.schedule_break(link, now, queue);
         }
     }
 
@@ -295,14 +301,14 @@ impl Connections {
     /// one network latency later.
     pub(crate) fn heal(&mut self, now: Instant, queue: &mut Queue) {
         self.paths.heal();
-        self.break_doomed(now, queue);
+        self.break_lossy_links(now, queue);
     }
 
     /// Restores the path between two nodes. A link that lost frames while the path was cut cannot continue,
     /// and breaks one network latency later.
     pub(crate) fn restore(&mut self, a: u32, b: u32, now: Instant, queue: &mut Queue) {
         self.paths.restore(a, b);
-        self.break_doomed(now, queue);
+        self.break_lossy_links(now, queue);
     }
 
     /// Sets or clears the delay with which a node reads incoming frames.
@@ -315,22 +321,22 @@ impl Connections {
         self.paths.delay(a, b, latency);
     }
 
-    fn break_doomed(&mut self, now: Instant, queue: &mut Queue) {
+    fn break_lossy_links(&mut self, now: Instant, queue: &mut Queue) {
         let open = |link: &Link| {
             let [a, b] = link.ends.map(|end| end.node);
             !self.paths.is_cut(a, b) && !self.paths.is_cut(b, a)
         };
-        let doomed = self.links.iter().filter(|(_, link)| link.doomed && open(link));
-        let doomed: Vec<_> = doomed.map(|(id, link)| (*id, link.ends.map(|end| end.node))).collect();
-        for (link, [a, b]) in doomed {
+        let will_break = self.links.iter().filter(|(_, link)| link.will_break && open(link));
+        let will_break: Vec<_> = will_break.map(|(id, link)| (*id, link.ends.map(|end| end.node))).collect();
+        for (link, [a, b]) in will_break {
             let at = now + self.latency(a, b);
             Self::break_both(link, at, queue);
         }
     }
 
-    fn doom(&mut self, link: u64, now: Instant, queue: &mut Queue) {
-        if let Some(made) = self.links.get_mut(&link)
-            && !core::mem::replace(&mut made.doomed, true)
+    fn schedule_break(&mut self, link: u64, now: Instant, queue: &mut Queue) {
+        if let Some(connection) = self.links.get_mut(&link)
+            && !core::mem::replace(&mut connection.will_break, true)
         {
             Self::break_both(link, now + LINK_TIMEOUT, queue);
         }
@@ -344,6 +350,6 @@ impl Connections {
 
     fn latency(&mut self, a: u32, b: u32) -> Duration {
         let latency = self.paths.latency(a, b).unwrap_or(self.network.latency);
-        latency.draw(&mut self.latency_rng) + self.paths.away(a) + self.paths.away(b)
+        latency.draw(&mut self.latency_rng) + self.paths.extra_latency(a) + self.paths.extra_latency(b)
     }
 }

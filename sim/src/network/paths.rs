@@ -3,6 +3,7 @@
 use crate::latency::Latency;
 use rumormill_core::ordered::{Map, Set};
 use rumormill_core::{Duration, hash};
+use std::ops::RangeInclusive;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Paths {
@@ -19,11 +20,11 @@ pub(crate) struct Paths {
     between_zones: Option<Latency>,
     /// Minimum and maximum latency set by `Act::Distances`. Each pair of nodes gets a constant latency from
     /// this range.
-    distances: Option<(Duration, Duration)>,
+    distances: Option<RangeInclusive<Duration>>,
     /// For each node affected by `Act::ReadLate`, the delay with which it reads incoming frames.
-    late: Map<u32, Latency>,
+    read_delay: Map<u32, Latency>,
     /// For each node affected by `Act::Move`, the latency added to all frames to and from it.
-    away: Map<u32, Duration>,
+    extra_latency: Map<u32, Duration>,
     /// For each node behind NAT, the number of its router.
     sites: Map<u32, u32>,
     routers: u32,
@@ -74,13 +75,16 @@ impl Paths {
     /// Returns the latency between two nodes if it differs from the network's default.
     pub(super) fn latency(&self, a: u32, b: u32) -> Option<Latency> {
         let link = (a.min(b), a.max(b));
-        let own = self.latencies.get(&link).copied();
-        own.or_else(|| self.between_zones.filter(|_| self.zone(a) != self.zone(b))).or_else(|| {
-            let (min, max) = self.distances?;
-            let span = max.as_micros() - min.as_micros() + 1;
-            let drawn = hash::part("distance", &[u64::from(link.0), u64::from(link.1)]) % span;
-            Some(Latency::Fixed(min + Duration::from_micros(drawn)))
-        })
+        if let Some(latency) = self.latencies.get(&link) {
+            return Some(*latency);
+        }
+        if self.between_zones.is_some() && self.zone(a) != self.zone(b) {
+            return self.between_zones;
+        }
+        let (min, max) = self.distances.clone()?.into_inner();
+        let span = max.as_micros() - min.as_micros() + 1;
+        let drawn = hash::part("distance", &[u64::from(link.0), u64::from(link.1)]) % span;
+        Some(Latency::Fixed(min + Duration::from_micros(drawn)))
     }
 
     /// Returns the zone of a node, or `None` if there are no zones.
@@ -93,32 +97,32 @@ impl Paths {
         (!self.zones.is_empty()).then(|| ends.take_while(|end| *end <= node).count())
     }
 
-    pub(crate) fn part_zones(&mut self, sizes: &[u32], latency: Latency) {
+    pub(crate) fn set_zones(&mut self, sizes: &[u32], latency: Latency) {
         (self.zones, self.between_zones) = (sizes.to_vec(), Some(latency));
     }
 
-    pub(crate) fn part_nodes(&mut self, min: Duration, max: Duration) {
-        self.distances = Some((min, max));
+    pub(crate) fn set_distances(&mut self, min: Duration, max: Duration) {
+        self.distances = Some(min..=max);
     }
 
-    pub(crate) fn move_away(&mut self, node: u32, by: Duration) {
-        self.away.insert(node, by);
+    pub(crate) fn set_extra_latency(&mut self, node: u32, by: Duration) {
+        self.extra_latency.insert(node, by);
     }
 
     /// Returns the additional latency of frames to and from a node.
-    pub(super) fn away(&self, node: u32) -> Duration {
-        self.away.get(&node).copied().unwrap_or_default()
+    pub(super) fn extra_latency(&self, node: u32) -> Duration {
+        self.extra_latency.get(&node).copied().unwrap_or_default()
     }
 
     /// Returns the delay with which a node reads incoming frames, if it has one.
-    pub(super) fn late(&self, node: u32) -> Option<Latency> {
-        self.late.get(&node).copied()
+    pub(super) fn read_delay(&self, node: u32) -> Option<Latency> {
+        self.read_delay.get(&node).copied()
     }
 
     pub(super) fn read_late(&mut self, node: u32, by: Option<Latency>) {
         match by {
-            Some(by) => self.late.insert(node, by),
-            None => self.late.remove(&node),
+            Some(by) => self.read_delay.insert(node, by),
+            None => self.read_delay.remove(&node),
         };
     }
 

@@ -346,12 +346,12 @@ impl Act {
     /// Returns the nodes that the action refers to.
     fn nodes(&self) -> Vec<u32> {
         let mut named = Vec::new();
-        self.clone().each_node(|node| named.push(*node));
+        self.clone().for_each_node(|node| named.push(*node));
         named
     }
 
     /// Returns the node and the key if the action is a write.
-    pub(crate) fn written(&self) -> Option<(u32, &str)> {
+    pub(crate) fn write_target(&self) -> Option<(u32, &str)> {
         match self {
             Self::Set { node, key, .. }
             | Self::SetFor { node, key, .. }
@@ -365,7 +365,7 @@ impl Act {
     }
 
     /// Calls `each` with every node index in the action, so that the caller can renumber them.
-    pub(crate) fn each_node(&mut self, mut each: impl FnMut(&mut u32)) {
+    pub(crate) fn for_each_node(&mut self, mut each: impl FnMut(&mut u32)) {
         match self {
             Self::Set { node, .. }
             | Self::SetFor { node, .. }
@@ -409,8 +409,8 @@ impl Act {
 }
 
 fn check_latency(latency: Option<Latency>) -> Result<(), ScenarioError> {
-    let invalid = latency.and_then(Latency::invalid);
-    invalid.map_or(Ok(()), |why| Err(ScenarioError::Latency(why)))
+    let validation_error = latency.and_then(Latency::validation_error);
+    validation_error.map_or(Ok(()), |why| Err(ScenarioError::Latency(why)))
 }
 
 fn check_key(key: &str) -> Result<(), ScenarioError> {

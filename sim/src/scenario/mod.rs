@@ -201,6 +201,6 @@ impl Network {
         if let Some((what, ppm)) = chances.into_iter().find(|(_, ppm)| *ppm > PPM) {
             return Err(ScenarioError::Chance { what, ppm });
         }
-        self.latency.invalid().map_or(Ok(()), |why| Err(ScenarioError::Latency(why)))
+        self.latency.validation_error().map_or(Ok(()), |why| Err(ScenarioError::Latency(why)))
     }
 }

@@ -74,7 +74,7 @@ pub enum ActError {
 impl Sim {
     /// Executes a validated action.
     pub(super) fn perform(&mut self, act: &Act) -> Result<(), ActError> {
-        if let Some((node, key)) = act.written() {
+        if let Some((node, key)) = act.write_target() {
             return self.write(node, key, act);
         }
         match act {
@@ -91,11 +91,11 @@ impl Sim {
                 if host.engine.is_some() {
                     return Err(ActError::Up(*node));
                 }
-                (host.disk, host.restored) = (host.backup.clone(), true);
+                (host.disk, host.is_from_backup) = (host.backup.clone(), true);
                 Ok(())
             }
             Act::Leave { node } => {
-                let left = self.ask(*node, |engine, now| engine.leave_within(LEAVE_MAX, now))?;
+                let left = self.with_engine(*node, |engine, now| engine.leave_within(LEAVE_MAX, now))?;
                 left.map_err(|LeaveError| ActError::Leaving(*node))
             }
             Act::Pause { node } => self.pause(*node),
@@ -104,22 +104,22 @@ impl Sim {
             Act::Publish { node, service, health, reason, ttl_ms } => {
                 let service =
                     Service { ttl_ms: *ttl_ms, ..Service::new(service) }.with_health(*health, reason);
-                self.ask(*node, |engine, now| engine.publish(service, now))??;
+                self.with_engine(*node, |engine, now| engine.publish(service, now))??;
                 Ok(())
             }
             Act::Withdraw { node, service } => {
-                let was_there = self.ask(*node, |engine, now| engine.withdraw(service, now))?;
+                let was_there = self.with_engine(*node, |engine, now| engine.withdraw(service, now))?;
                 if was_there { Ok(()) } else { Err(ActError::NoSuchService(service.clone(), *node)) }
             }
             _ => {
-                self.change(act);
+                self.change_environment(act);
                 Ok(())
             }
         }
     }
 
     /// Runs a client request on the engine of a running node, and then processes the engine's output.
-    fn ask<T>(
+    fn with_engine<T>(
         &mut self,
         node: u32,
         what: impl FnOnce(&mut Engine<Store>, Instant) -> T,
@@ -135,33 +135,33 @@ impl Sim {
         if let Some(zone) = self.connections.paths.zone(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
             // Ignore the error for a stopped node, which sets its zone tag when it restarts.
-            let _ = self.ask(node, |engine, now| engine.set_tags(tags, now));
+            let _ = self.with_engine(node, |engine, now| engine.set_tags(tags, now));
         }
     }
 
     /// Executes an action that changes only the environment of the nodes, and therefore cannot fail.
-    fn change(&mut self, act: &Act) {
+    fn change_environment(&mut self, act: &Act) {
         match act {
-            Act::Slow { node, delay_us } => self.slow(*node, *delay_us),
-            Act::Move { node, away_us } => self.connections.paths.move_away(*node, *away_us),
+            Act::Slow { node, delay_us } => self.set_input_delay(*node, *delay_us),
+            Act::Move { node, away_us } => self.connections.paths.set_extra_latency(*node, *away_us),
             Act::ReadLate { node, by } => self.connections.read_late(*node, *by),
             Act::Clock { node, skew_us } => self.set_clock(*node, *skew_us),
             Act::Drift { node, ppm } => self.drift(*node, *ppm),
             Act::DelayLink { a, b, latency } => self.connections.delay(*a, *b, *latency),
             Act::Zones { sizes, latency } => {
-                self.connections.paths.part_zones(sizes, *latency);
+                self.connections.paths.set_zones(sizes, *latency);
                 (0..self.scenario.nodes).for_each(|node| self.set_zone_tag(node));
             }
-            Act::Distances { min_us, max_us } => self.connections.paths.part_nodes(*min_us, *max_us),
-            Act::Flap { .. } | Act::Churn { .. } => self.plan(act),
+            Act::Distances { min_us, max_us } => self.connections.paths.set_distances(*min_us, *max_us),
+            Act::Flap { .. } | Act::Churn { .. } => self.start_flapping(act),
             Act::Heal => {
-                self.plans.stop_flapping();
+                self.flap_schedules.stop_flapping();
                 self.connections.heal(self.now, &mut self.queue);
                 self.tracer.record(self.now, None, TraceEvent::Healed);
             }
             Act::Tune(tuning) => {
                 self.tuning = *tuning;
-                (0..self.scenario.nodes).for_each(|node| self.tune_in_turn(node, *tuning));
+                (0..self.scenario.nodes).for_each(|node| self.tune_after_queued_input(node, *tuning));
             }
             Act::Network(network) => self.connections.network = *network,
             _ => self.cut(act),
@@ -169,8 +169,8 @@ impl Sim {
     }
 
     /// Starts a node. The first start follows the scenario's `Start` mode. On later starts the node joins
-    /// through seeds, with the data in `kept` or an empty store.
-    pub(super) fn start(&mut self, node: u32, kept: Option<Disk>) {
+    /// through seeds, with the data in `saved_disk` or an empty store.
+    pub(super) fn start(&mut self, node: u32, saved_disk: Option<Disk>) {
         let first = self.hosts[node].generation == Generation(0);
         let members = if first && self.scenario.start == Start::Known {
             self.known.clone()
@@ -178,11 +178,11 @@ impl Sim {
             Members::default()
         };
         self.hosts[node].generation.0 += 1;
-        let recovered = kept.is_some();
-        let mut store = self.open_disk(node, kept);
-        // Configure seed nodes even if the node has recovered its data. `joins` lists the exceptions.
+        let recovered = saved_disk.is_some();
+        let mut store = self.open_disk(node, saved_disk);
+        // Configure seed nodes even if the node has recovered its data. `seed_nodes` lists the exceptions.
         let join: Vec<Address> =
-            self.joins(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
+            self.seed_nodes(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
         let host = &mut self.hosts[node];
         let generation = host.generation;
         let config = EngineConfig {
@@ -209,8 +209,10 @@ impl Sim {
         let mut engine = engine.expect("the scenario was validated");
         engine.set_zone_tag(ZONE_TAG);
         engine.rejoin(host.contacts.clone(), now);
-        for watch in self.watches.iter_mut().filter(|_| recovered) {
-            watch.recover(node, &engine, self.now);
+        if recovered {
+            for watch in &mut self.watches {
+                watch.recover(node, &engine, self.now);
+            }
         }
         host.engine = Some(engine);
         self.record(
@@ -225,17 +227,17 @@ impl Sim {
     }
 
     /// Recovers a node's store from its disk, under a new writer identity.
-    fn open_disk(&mut self, node: u32, kept: Option<Disk>) -> Store {
+    fn open_disk(&mut self, node: u32, saved_disk: Option<Disk>) -> Store {
         let (limits, storage) = (self.scenario.limits, self.storage);
         let host = &mut self.hosts[node];
         let writer = Writer { node: host.id.clone(), generation: host.generation };
-        host.promised = None;
-        let is_new = kept.is_none() || host.restored;
-        let found = match (kept, storage) {
+        host.committed_store = None;
+        let is_new = saved_disk.is_none() || host.is_from_backup;
+        let found = match (saved_disk, storage) {
             (Some(Disk::Journal(journal)), Some(storage)) => {
                 let found = storage(&journal, writer.clone(), limits);
                 let keeps = journal.power_failed && !found.is_lost;
-                host.promised = keeps.then(|| journal.promised(writer, limits));
+                host.committed_store = keeps.then(|| journal.committed_store(writer, limits));
                 found
             }
             (Some(Disk::Whole(bytes, contacts)), _) => {
@@ -261,12 +263,13 @@ impl Sim {
         if host.engine.is_some() {
             return Err(ActError::Up(node));
         }
-        let kept = host.disk.take().filter(|_| data);
+        let disk = host.disk.take();
+        let saved_disk = if data { disk } else { None };
         if moved {
-            host.moves += 1;
-            host.address = self.scenario.moved_address(node, host.moves);
+            host.address_changes += 1;
+            host.address = self.scenario.moved_address(node, host.address_changes);
         }
-        self.start(node, kept);
+        self.start(node, saved_disk);
         Ok(())
     }
 
@@ -275,7 +278,7 @@ impl Sim {
         let ends = self.hosts[node].stop();
         self.connections.lose_frames_of(node, self.now);
         for end in ends {
-            self.connections.shut(end, None, self.now, &mut self.queue);
+            self.connections.close_end(end, None, self.now, &mut self.queue);
         }
         self.empty_inbox(node);
         for watch in &mut self.watches {
@@ -298,7 +301,7 @@ impl Sim {
             Host { engine: None, .. } => Err(ActError::NotUp(node)),
             Host { journal: None, .. } => Err(ActError::NoDisks),
             Host { engine: Some(engine), journal: Some(journal), .. } => {
-                journal.fail(engine, now);
+                journal.record_power_failure(engine, now);
                 self.crash(node)
             }
         }
@@ -314,8 +317,7 @@ impl Sim {
         self.record(node, TraceEvent::Wrote { key: key.clone(), what });
         if let (true, Some(engine)) = (wrote, &self.hosts[node].engine) {
             self.writes += 1;
-            let named = (self.writes, key.as_str());
-            let watch = Watch::new(named, node, engine, self.now, self.scenario.nodes);
+            let watch = Watch::new(self.writes, key.as_str(), node, engine, self.now, self.scenario.nodes);
             self.watches.push_back(watch);
             self.drop_old_watches();
         }
@@ -367,7 +369,7 @@ impl Sim {
 
     /// Returns the engine of a node that can serve clients, or an error if the node is stopped or paused.
     pub(super) fn engine_mut(&mut self, node: u32) -> Result<&mut Engine<Store>, ActError> {
-        self.hosts[node].catch_up(self.now);
+        self.hosts[node].commit_if_due(self.now);
         match &mut self.hosts[node] {
             Host { paused: true, .. } => Err(ActError::Paused(node)),
             Host { engine, .. } => engine.as_mut().ok_or(ActError::NotUp(node)),
@@ -377,7 +379,7 @@ impl Sim {
     /// Returns the indices of the seed nodes through which a starting node joins. In a scenario with power
     /// cuts, a node that has peer addresses saved on disk gets no seed nodes and must rejoin through those
     /// addresses.
-    pub(super) fn joins(&self, node: u32) -> Vec<u32> {
+    pub(super) fn seed_nodes(&self, node: u32) -> Vec<u32> {
         let others = (0..self.scenario.nodes).filter(|&other| other != node && !self.is_outbound_only(other));
         if self.is_outbound_only(node) {
             return others.take(SEEDS as usize).collect();
@@ -399,24 +401,24 @@ impl Sim {
     /// Returns `true` if the running nodes fall into groups that cannot find each other through member lists,
     /// seed nodes or saved peer addresses. Such a cluster cannot merge without an operator.
     pub(crate) fn is_disconnected(&self) -> bool {
-        !self.leads_to_all(|one, other| {
-            lists(one, other)
-                || self.joins(one.index).contains(&other.index)
+        !self.is_connected_by(|one, other| {
+            lists_member(one, other)
+                || self.seed_nodes(one.index).contains(&other.index)
                 || self.hosts[one.index].contacts.contains(&self.hosts[other.index].address)
         })
     }
 
     /// Returns `true` if the running nodes form a connected graph. Two nodes are adjacent if each lists the
     /// other and has not marked it as down.
-    pub(crate) fn have_met(&self) -> bool {
+    pub(crate) fn are_members_connected(&self) -> bool {
         let counts_on = |one: &NodeView<'_>, other: &NodeView<'_>| {
             let status = one.engine.and_then(|engine| engine.members().status(other.id));
             status.is_some_and(|status| status != rumormill_core::Status::Down)
         };
-        self.leads_to_all(|one, other| counts_on(one, other) && counts_on(other, one))
+        self.is_connected_by(|one, other| counts_on(one, other) && counts_on(other, one))
     }
 
-    fn leads_to_all(&self, knows: impl Fn(&NodeView<'_>, &NodeView<'_>) -> bool) -> bool {
+    fn is_connected_by(&self, knows: impl Fn(&NodeView<'_>, &NodeView<'_>) -> bool) -> bool {
         let mut others: Vec<_> = self.iter().filter(|view| view.up).collect();
         let mut reached: Vec<_> = others.pop().into_iter().collect();
         while let Some(one) = reached.pop() {
@@ -427,7 +429,7 @@ impl Sim {
     }
 }
 
-fn lists(one: &NodeView<'_>, other: &NodeView<'_>) -> bool {
+fn lists_member(one: &NodeView<'_>, other: &NodeView<'_>) -> bool {
     one.engine.is_some_and(|engine| engine.members().member(other.id).is_some())
 }
 

@@ -9,7 +9,7 @@ impl Sim {
     pub fn apply_condition(&mut self, condition: Condition) -> Result<(), ScenarioError> {
         condition.check(self.nodes())?;
         self.finish_instant();
-        self.impose(&condition);
+        self.execute_condition(&condition);
         self.totals.events += 1;
         self.drop_stale_timers();
         self.conditions.push(TimedCondition { at_us: self.now.since(Instant::ZERO), condition });
@@ -36,7 +36,9 @@ impl Sim {
     pub(crate) fn conditions_allow_convergence(&self) -> bool {
         (0..self.nodes()).all(|node| {
             let is_connected = if self.is_outbound_only(node) {
-                self.joins(node).into_iter().any(|seed| self.node(seed).up && self.hosts[seed].moves == 0)
+                self.seed_nodes(node)
+                    .into_iter()
+                    .any(|seed| self.node(seed).up && self.hosts[seed].address_changes == 0)
             } else {
                 !self.is_behind_nat(node)
             };
@@ -44,7 +46,7 @@ impl Sim {
         })
     }
 
-    pub(super) fn impose(&mut self, condition: &Condition) {
+    pub(super) fn execute_condition(&mut self, condition: &Condition) {
         match *condition {
             Condition::SharedCpu { message_us, handshake_us } => self.share_cpu(message_us, handshake_us),
             Condition::Nat { ref nodes } => self.connections.add_site(nodes, self.now, &mut self.queue),

@@ -1,9 +1,9 @@
 //! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
 //! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
-use super::Sim;
-use crate::host::{BACKLOG_MAX, Waiting};
-use crate::network::{End, Flight, Tag};
+use super::{Sim, TimerLoop};
+use crate::host::{BACKLOG_MAX, QueuedInput};
+use crate::network::{End, Flight, FrameMetadata};
 use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
@@ -25,25 +25,25 @@ impl Sim {
             Scheduled::Timer { node, .. } => {
                 let host = &mut self.hosts[node];
                 host.timer_at = None;
-                host.timed_out = !host.is_prompt();
+                host.timed_out = !host.handles_input_immediately();
                 let due = host.engine.as_ref().and_then(|engine| engine.due());
                 if let Some(due) = host.watchdog.on_timeout(due) {
-                    self.stuck.get_or_insert((node, due));
+                    self.timer_loop.get_or_insert(TimerLoop { node, due });
                 }
-                self.hand(node, Input::Timeout);
+                self.deliver(node, Input::Timeout);
             }
             Scheduled::Dialed { link } => self.on_dialed(link),
             Scheduled::Accepted { link } => self.on_accepted(link),
             Scheduled::Refused { link, timed_out } => {
                 if let Some(end) = self.connections.refuse(link) {
-                    self.unlink(end, None, if timed_out { TIMED_OUT } else { REFUSED });
+                    self.report_link_down(end, None, if timed_out { TIMED_OUT } else { REFUSED });
                 }
             }
             Scheduled::Broken { link, end, why } => {
                 let reason = if why == CloseReason::Reset { RESET } else { TIMED_OUT };
-                let told = self.connections.break_end((link, end, why), self.now, &mut self.queue);
-                if let Some((end, said)) = told {
-                    self.unlink(end, said, reason);
+                let notified = self.connections.break_end((link, end, why), self.now, &mut self.queue);
+                if let Some((end, refusal)) = notified {
+                    self.report_link_down(end, refusal, reason);
                 }
             }
             Scheduled::Frame { flight } => self.on_frame(flight),
@@ -52,9 +52,9 @@ impl Sim {
             Scheduled::Cpu => self.run_next_node(),
             Scheduled::Condition { index } => {
                 let condition = self.conditions[index as usize].condition.clone();
-                self.impose(&condition);
+                self.execute_condition(&condition);
             }
-            Scheduled::Turn { plan } => self.turn(plan),
+            Scheduled::Toggle { plan } => self.toggle(plan),
             Scheduled::Act { index } => {
                 let timed = self.scenario.acts[index as usize].clone();
                 if let Err(error) = self.perform(&timed.act) {
@@ -92,7 +92,7 @@ impl Sim {
                         // Save the message's metadata for the `Output::Send` that the engine emits
                         // immediately after this event.
                         &Event::Sent { number, kind, cause, writes, .. } => {
-                            tag = Some(Tag { number, kind, cause, writes });
+                            tag = Some(FrameMetadata { number, kind, cause, writes });
                         }
                         Event::Throttled { .. } => self.totals.throttled += 1,
                         Event::Member { id, .. } => engine.share_member(id, &mut self.records),
@@ -113,7 +113,7 @@ impl Sim {
                 }
                 Output::Close { link, refusal } => {
                     if let Some(end) = self.hosts[node].links.remove(&link) {
-                        self.connections.shut(end, Some(refusal), now, &mut self.queue);
+                        self.connections.close_end(end, Some(refusal), now, &mut self.queue);
                     }
                 }
             }
@@ -126,17 +126,17 @@ impl Sim {
     }
 
     /// Delivers an input to a node's engine, or queues it if the process is paused or slow.
-    fn hand(&mut self, node: u32, input: Input) {
-        if self.hosts[node].is_prompt() {
+    fn deliver(&mut self, node: u32, input: Input) {
+        if self.hosts[node].handles_input_immediately() {
             self.handle(node, input);
         } else {
-            self.wait(node, Waiting::Input(input));
+            self.queue_input(node, QueuedInput::Input(input));
         }
     }
 
     pub(super) fn handle(&mut self, node: u32, input: Input) {
         let host = &mut self.hosts[node];
-        host.catch_up(self.now);
+        host.commit_if_due(self.now);
         if let Some(engine) = &mut host.engine {
             self.cpu.charge_input(&input);
             engine.handle(input, host.clock.now(self.now));
@@ -150,7 +150,7 @@ impl Sim {
             return;
         }
         let deadline = host.engine.as_ref().and_then(|engine| engine.deadline());
-        let deadline = deadline.map(|at| host.clock.when(at).max(self.now + TICK));
+        let deadline = deadline.map(|at| host.clock.simulated_time_of(at).max(self.now + TICK));
         if host.timer_at == deadline {
             return;
         }
@@ -169,7 +169,7 @@ impl Sim {
 
     /// Sends a frame on a link. Returns `true` if the engine can be notified immediately that the frame was
     /// written, and `false` if it must wait for bandwidth or buffer space.
-    fn send(&mut self, node: u32, link: LinkId, tag: Tag, frame: Bytes) -> bool {
+    fn send(&mut self, node: u32, link: LinkId, tag: FrameMetadata, frame: Bytes) -> bool {
         let Some(&at) = self.hosts[node].links.get(&link) else { return true };
         self.cpu.charge_message();
         self.totals.messages += 1;
@@ -193,27 +193,27 @@ impl Sim {
     }
 
     fn on_written(&mut self, link: u64, end: u8) {
-        let end = self.connections.link(link).map(|made| made.ends[usize::from(end)]);
+        let end = self.connections.link(link).map(|connection| connection.ends[usize::from(end)]);
         if let Some(End { node, id, .. }) = end.filter(|end| end.open) {
-            self.hand(node, Input::Sent { link: id });
+            self.deliver(node, Input::Sent { link: id });
         }
     }
 
     fn on_dialed(&mut self, link: u64) {
-        let Some(made) = self.connections.link(link) else { return };
-        let [from, to] = made.ends.map(|end| end.node);
+        let Some(connection) = self.connections.link(link) else { return };
+        let [from, to] = connection.ends.map(|end| end.node);
         let host = &mut self.hosts[to];
         if self.connections.paths.is_cut(from, to) || !self.connections.paths.can_dial(from, to) {
             self.connections.time_out(link, self.now, &mut self.queue);
         } else if host.engine.is_none() || host.is_outbound_only {
-            self.connections.answer(link, None, self.now, &mut self.queue);
-        } else if host.is_prompt() {
+            self.connections.respond_to_dial(link, None, self.now, &mut self.queue);
+        } else if host.handles_input_immediately() {
             self.accept(to, link);
         } else {
             self.connections.time_out(link, self.now, &mut self.queue);
             if host.backlog < BACKLOG_MAX {
                 host.backlog += 1;
-                self.wait(to, Waiting::Dialed { link });
+                self.queue_input(to, QueuedInput::Dialed { link });
             }
         }
     }
@@ -227,30 +227,35 @@ impl Sim {
         let host = &mut self.hosts[node];
         let id = host.next_accepted();
         host.links.insert(id, (link, 1));
-        self.connections.answer(link, Some(id), self.now, &mut self.queue);
+        self.connections.respond_to_dial(link, Some(id), self.now, &mut self.queue);
         self.handle(node, Input::LinkUp { link: id, codec: Codec::Postcard });
     }
 
     fn on_accepted(&mut self, link: u64) {
-        let Some(made) = self.connections.link(link) else { return };
-        let [dialer, other] = made.ends;
+        let Some(connection) = self.connections.link(link) else { return };
+        let [dialer, other] = connection.ends;
         if self.connections.paths.is_cut(other.node, dialer.node) {
             return self.connections.time_out(link, self.now, &mut self.queue);
         }
         if dialer.open {
             self.connections.accept(link);
-            self.hand(dialer.node, Input::LinkUp { link: dialer.id, codec: Codec::Postcard });
+            self.deliver(dialer.node, Input::LinkUp { link: dialer.id, codec: Codec::Postcard });
         }
     }
 
     /// Notifies the engine at one end of a link that the link has terminated. The engine receives the peer's
     /// close reason if there is one, and a transport error otherwise.
-    fn unlink(&mut self, end: End, said: Option<Refusal>, (failure, reason): (LinkFailure, &'static str)) {
+    fn report_link_down(
+        &mut self,
+        end: End,
+        refusal: Option<Refusal>,
+        (failure, reason): (LinkFailure, &'static str),
+    ) {
         let link = end.id;
         self.hosts[end.node].links.remove(&link);
-        self.hand(
+        self.deliver(
             end.node,
-            match said {
+            match refusal {
                 Some(refusal) => Input::LinkClosed { link, refusal },
                 None => Input::LinkFailed { link, failure, reason: reason.into() },
             },
@@ -258,21 +263,21 @@ impl Sim {
     }
 
     fn on_frame(&mut self, id: u64) {
-        let Some((flight, link)) = self.connections.land(id) else { return };
-        self.remember(id, &flight);
+        let Some((flight, link)) = self.connections.take_arrived_frame(id) else { return };
+        self.retain_frame(id, &flight);
         if let Some(fate) = flight.lost {
-            self.lose(&flight, fate);
-        } else if self.hosts[flight.to].is_prompt() {
+            self.record_lost_frame(&flight, fate);
+        } else if self.hosts[flight.to].handles_input_immediately() {
             self.receive(flight, link);
         } else {
             self.connections.leave_unread(flight.link, flight.end, flight.frame.len());
-            self.wait(flight.to, Waiting::Frame(flight, link));
+            self.queue_input(flight.to, QueuedInput::Frame(flight, link));
         }
     }
 
     /// Records a frame that did not reach its engine.
-    pub(super) fn lose(&mut self, flight: &Flight, fate: Fate) {
-        let Tag { number, kind, .. } = flight.tag;
+    pub(super) fn record_lost_frame(&mut self, flight: &Flight, fate: Fate) {
+        let FrameMetadata { number, kind, .. } = flight.tag;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         // A lost duplicate is not counted, because it is an extra copy that the network made and no node
         // sent.
@@ -284,7 +289,7 @@ impl Sim {
     }
 
     pub(super) fn receive(&mut self, flight: Flight, link: LinkId) {
-        let Tag { number, kind, cause, .. } = flight.tag;
+        let FrameMetadata { number, kind, cause, .. } = flight.tag;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         self.totals.payload_arrived += u64::from(kind.is_payload());
         if flight.copy {
@@ -297,7 +302,7 @@ impl Sim {
         if let (true, Some(engine)) = (kind.is_payload(), engine) {
             let mut has_latest = false;
             for watch in &mut self.watches {
-                has_latest = watch.look(flight.to, flight.from, (kind, cause), engine, self.now);
+                has_latest = watch.record_delivery(flight.to, flight.from, kind, cause, engine, self.now);
             }
             if has_latest {
                 self.note_step();

@@ -2,18 +2,18 @@
 
 use super::Sim;
 use super::acts::ActError;
-use crate::host::Waiting;
+use crate::host::QueuedInput;
 use crate::queue::Scheduled;
 use rumormill_core::event::{Fate, TraceEvent};
 use rumormill_core::{Duration, Input, Tuning};
 
 impl Sim {
-    pub(super) fn wait(&mut self, node: u32, waiting: Waiting) {
+    pub(super) fn queue_input(&mut self, node: u32, waiting: QueuedInput) {
         let host = &mut self.hosts[node];
         if host.engine.is_none() {
             return;
         }
-        let due = host.wait(waiting, self.now);
+        let due = host.queue_input(waiting, self.now);
         if !host.paused {
             self.queue.push(due, Scheduled::Inbox { node });
         }
@@ -29,24 +29,24 @@ impl Sim {
         }
     }
 
-    pub(super) fn handle_waiting(&mut self, node: u32, waiting: Waiting) {
+    pub(super) fn handle_waiting(&mut self, node: u32, waiting: QueuedInput) {
         match waiting {
-            Waiting::Dialed { link } => {
+            QueuedInput::Dialed { link } => {
                 self.hosts[node].backlog -= 1;
                 self.accept(node, link);
             }
-            Waiting::Frame(flight, link) => {
+            QueuedInput::Frame(flight, link) => {
                 let (at, end, bytes) = (flight.link, flight.end, flight.frame.len());
                 self.connections.read(at, end, bytes, self.now, &mut self.queue);
                 self.receive(flight, link);
             }
-            Waiting::Input(input) => {
+            QueuedInput::Input(input) => {
                 if matches!(input, Input::Timeout) {
                     self.hosts[node].timed_out = false;
                 }
                 self.handle(node, input);
             }
-            Waiting::Tune(tuning) => self.tune(node, tuning),
+            QueuedInput::Tune(tuning) => self.tune(node, tuning),
         }
     }
 
@@ -56,18 +56,20 @@ impl Sim {
         host.backlog = 0;
         for (_, waiting) in core::mem::take(&mut host.inbox) {
             match waiting {
-                Waiting::Dialed { link } => self.connections.answer(link, None, self.now, &mut self.queue),
-                Waiting::Frame(flight, _) => self.lose(&flight, Fate::Gone),
-                Waiting::Input(_) | Waiting::Tune(_) => {}
+                QueuedInput::Dialed { link } => {
+                    self.connections.respond_to_dial(link, None, self.now, &mut self.queue)
+                }
+                QueuedInput::Frame(flight, _) => self.record_lost_frame(&flight, Fate::Gone),
+                QueuedInput::Input(_) | QueuedInput::Tune(_) => {}
             }
         }
     }
 
-    pub(super) fn tune_in_turn(&mut self, node: u32, tuning: Tuning) {
-        if self.hosts[node].is_prompt() {
+    pub(super) fn tune_after_queued_input(&mut self, node: u32, tuning: Tuning) {
+        if self.hosts[node].handles_input_immediately() {
             self.tune(node, tuning);
         } else {
-            self.wait(node, Waiting::Tune(tuning));
+            self.queue_input(node, QueuedInput::Tune(tuning));
         }
     }
 
@@ -92,7 +94,7 @@ impl Sim {
 
     /// Sets the processing delay of a node. Inputs that are already queued keep their due times and their
     /// order.
-    pub(super) fn slow(&mut self, node: u32, delay_us: Duration) {
+    pub(super) fn set_input_delay(&mut self, node: u32, delay_us: Duration) {
         self.hosts[node].delay = delay_us;
         self.record(node, TraceEvent::Slowed { delay_us });
     }

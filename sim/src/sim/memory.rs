@@ -8,7 +8,7 @@ use rumormill_core::Instant;
 
 /// A frame that has arrived or was lost. Its contents are retained while they fit in [`LANDED_BYTES_MAX`].
 #[derive(Debug, Clone)]
-pub(super) struct Landed {
+pub(super) struct RetainedFrame {
     pub(super) flight: InFlight,
     pub(super) frame: Option<Bytes>,
 }
@@ -36,7 +36,7 @@ impl Sim {
     pub fn keep_landed(&mut self, frames: u32) {
         self.landed_max = frames;
         while self.landed.len() > frames as usize {
-            self.forget_landed();
+            self.trim_retained_frames();
         }
     }
 
@@ -66,16 +66,16 @@ impl Sim {
     }
 
     /// Retains a frame that has arrived or was lost.
-    pub(super) fn remember(&mut self, id: u64, flight: &Flight) {
+    pub(super) fn retain_frame(&mut self, id: u64, flight: &Flight) {
         if self.landed_max == 0 {
             return;
         }
         while self.landed.len() >= self.landed_max as usize {
-            self.forget_landed();
+            self.trim_retained_frames();
         }
         let frame = flight.tag.kind.is_payload().then(|| flight.frame.clone());
         self.landed_bytes += frame.as_ref().map_or(0, |frame| frame.len() as u64);
-        self.landed.push_back(Landed { flight: InFlight::of(id, flight), frame });
+        self.landed.push_back(RetainedFrame { flight: InFlight::of(id, flight), frame });
         while self.landed_bytes > LANDED_BYTES_MAX {
             let oldest = self.landed.iter_mut().find_map(|landed| landed.frame.take());
             let Some(frame) = oldest else { break };
@@ -83,7 +83,7 @@ impl Sim {
         }
     }
 
-    pub(super) fn forget_landed(&mut self) {
+    pub(super) fn trim_retained_frames(&mut self) {
         let frame = self.landed.pop_front().and_then(|landed| landed.frame);
         self.landed_bytes -= frame.map_or(0, |frame| frame.len() as u64);
     }

@@ -15,7 +15,7 @@ mod flapping;
 
 pub use acts::ActError;
 pub use contents::Carried;
-use memory::Landed;
+use memory::RetainedFrame;
 pub use memory::Step;
 
 use crate::disk::{self, Storage};
@@ -154,7 +154,7 @@ pub struct Sim {
     known: Members,
     /// A pool of member records. The engines share identical records through this pool to save memory.
     records: MemberMap,
-    plans: flapping::Plans,
+    flap_schedules: flapping::FlapSchedules,
     tracer: Tracer,
     /// The recent writes whose propagation is being tracked, oldest first.
     watches: VecDeque<Watch>,
@@ -163,7 +163,7 @@ pub struct Sim {
     writes: u64,
     acts_done: Vec<Timed>,
     acts_refused: Vec<(Timed, ActError)>,
-    landed: VecDeque<Landed>,
+    landed: VecDeque<RetainedFrame>,
     landed_max: u32,
     /// Total size of the frame contents retained in `landed`.
     landed_bytes: u64,
@@ -173,7 +173,14 @@ pub struct Sim {
     sent: Box<[[Tally; CAUSES]; KINDS]>,
     payloads_in_flight: u32,
     /// The first node whose timer kept firing without making progress, and the kind of that timer.
-    stuck: Option<(u32, Due)>,
+    timer_loop: Option<TimerLoop>,
+}
+
+/// A timer that keeps firing without making progress.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TimerLoop {
+    pub(crate) node: u32,
+    pub(crate) due: Due,
 }
 
 const KINDS: usize = MessageKind::ALL.len();
@@ -214,7 +221,7 @@ impl Sim {
             tuning: scenario.tuning,
             known,
             records: MemberMap::default(),
-            plans: flapping::Plans::default(),
+            flap_schedules: flapping::FlapSchedules::default(),
             tracer: Tracer::default(),
             watches: VecDeque::new(),
             watches_max: 1,
@@ -229,7 +236,7 @@ impl Sim {
             totals: Totals::default(),
             sent: Box::new([[Tally::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
-            stuck: None,
+            timer_loop: None,
             conditions,
             cpu: cpu::Cpu::default(),
             scenario,
@@ -252,8 +259,8 @@ impl Sim {
     }
 
     /// Returns the first node whose timer kept firing without making progress, and the kind of that timer.
-    pub(crate) fn stuck(&self) -> Option<(u32, Due)> {
-        self.stuck
+    pub(crate) fn timer_loop(&self) -> Option<TimerLoop> {
+        self.timer_loop
     }
 
     /// Returns the number of unreplicated values that a node reported when it last left the cluster.
@@ -314,7 +321,7 @@ impl Sim {
 
     /// Handles the remaining events of the current instant, except actions.
     fn finish_instant(&mut self) {
-        while self.queue.next_but_acts().is_some_and(|at| at <= self.now) {
+        while self.queue.next_event_before_acts().is_some_and(|at| at <= self.now) {
             self.step();
         }
     }
@@ -366,7 +373,7 @@ impl Sim {
             clock_ahead_us: host.clock.error(self.now).0,
             generation: host.generation,
             data_since: host.data_since,
-            promised: host.promised.as_ref(),
+            promised: host.committed_store.as_ref(),
             engine: host.engine.as_ref(),
         }
     }

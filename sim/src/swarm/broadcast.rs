@@ -17,8 +17,8 @@ const WRITTEN_AT: [u64; 5] = [16, 18, 20, 22, 24];
 const RESUMED_AT: u64 = 26;
 
 pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
-    let (least, most) = picker.weighed(&[(65, (4, 16)), (30, (17, 40)), (5, (41, 80))]);
-    let nodes = picker.small(least, most);
+    let (least, most) = picker.pick_weighted(&[(65, (4, 16)), (30, (17, 40)), (5, (41, 80))]);
+    let nodes = picker.between_u32(least, most);
     let tuning = Tuning {
         links_max: picker.pick(&[4, 6, 8, 12, 16, 32, 64]),
         // A paused node stays suspected until it resumes.
@@ -35,7 +35,7 @@ pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
         let sizes = (1..zones).map(|zone| zone * nodes / zones - (zone - 1) * nodes / zones).collect();
         act(1, Act::Zones { sizes, latency: latency(picker) });
     }
-    let count = picker.small(0, (nodes / 4).min(3));
+    let count = picker.between_u32(0, (nodes / 4).min(3));
     let paused = picker.sample(nodes, count);
     paused.iter().for_each(|node| act(PAUSED_AT, Act::Pause { node: *node }));
     let writers: Vec<u32> = (0..nodes).filter(|node| !paused.contains(node)).collect();

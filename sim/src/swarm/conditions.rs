@@ -29,22 +29,23 @@ fn add_overload(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: 
     let saturating = scenario.base.tuning.interval_us / (8 * u64::from(scenario.base.nodes));
     let message_us = saturating * picker.between(10, 300) / 100;
     let handshake_us = message_us * picker.between(1, 20);
-    let end = moment(picker, last_act);
-    scenario.schedule(moment(picker, end), Condition::SharedCpu { message_us, handshake_us });
+    let end = random_time(picker, last_act);
+    scenario.schedule(random_time(picker, end), Condition::SharedCpu { message_us, handshake_us });
     scenario.schedule(end, Condition::SharedCpu { message_us: Duration::ZERO, handshake_us: Duration::ZERO });
 }
 
 fn add_outbound_only(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
     let routers_fail = picker.chance(40);
     // The nodes with the lowest indices are the seeds of all others.
-    let first = picker.small(HUBS, scenario.base.nodes - 1);
+    let first = picker.between_u32(HUBS, scenario.base.nodes - 1);
     for node in first..scenario.base.nodes {
-        let since = if picker.chance(80) { Duration::ZERO } else { moment(picker, last_act) };
+        let since = if picker.chance(80) { Duration::ZERO } else { random_time(picker, last_act) };
         scenario.schedule(since, Condition::OutboundOnly { node });
         if routers_fail {
             scenario.schedule(since, Condition::Nat { nodes: vec![node] });
             for _ in 0..picker.between(0, 2) {
-                scenario.schedule(moment(picker, last_act).max(since), Condition::ForgetMappings { node });
+                scenario
+                    .schedule(random_time(picker, last_act).max(since), Condition::ForgetMappings { node });
             }
         }
     }
@@ -52,9 +53,9 @@ fn add_outbound_only(scenario: &mut ExtendedScenario, picker: &mut Picker, last_
 
 /// Temporarily puts nodes that advertise an address behind routers.
 fn add_private_sites(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
-    let first = picker.small(HUBS, scenario.base.nodes - 1);
+    let first = picker.between_u32(HUBS, scenario.base.nodes - 1);
     let nodes: Vec<u32> = (first..scenario.base.nodes).collect();
-    let since = if picker.chance(50) { Duration::ZERO } else { moment(picker, last_act) };
+    let since = if picker.chance(50) { Duration::ZERO } else { random_time(picker, last_act) };
     for site in nodes.chunks(picker.between(1, 3) as usize) {
         scenario.schedule(since, Condition::Nat { nodes: site.to_vec() });
     }
@@ -63,6 +64,6 @@ fn add_private_sites(scenario: &mut ExtendedScenario, picker: &mut Picker, last_
     }
 }
 
-fn moment(picker: &mut Picker, latest: Duration) -> Duration {
+fn random_time(picker: &mut Picker, latest: Duration) -> Duration {
     Duration::from_micros(picker.between(0, latest.as_micros()))
 }

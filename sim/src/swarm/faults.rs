@@ -1,6 +1,6 @@
 //! Generates the faults of a scenario and the actions that end them.
 
-use super::Plan;
+use super::ScenarioDraft;
 use super::picker::Picker;
 use super::setup;
 use crate::latency::Latency;
@@ -48,43 +48,43 @@ const FAULTS: [(u64, Fault); 16] = [
     (2, Fault::Tune),
 ];
 
-pub(super) fn faults(plan: &mut Plan, picker: &mut Picker) {
-    for _ in 0..picker.weighed(&[(10, 0), (40, 2), (35, 5), (15, 10)]) {
-        let at = moment(plan, picker);
-        let faults = if plan.plain { &FAULTS[..4] } else { &FAULTS[..] };
-        match picker.weighed(faults) {
+pub(super) fn faults(plan: &mut ScenarioDraft, picker: &mut Picker) {
+    for _ in 0..picker.pick_weighted(&[(10, 0), (40, 2), (35, 5), (15, 10)]) {
+        let at = random_time(plan, picker);
+        let faults = if plan.only_restarts { &FAULTS[..4] } else { &FAULTS[..] };
+        match picker.pick_weighted(faults) {
             fault @ (Fault::Partition
             | Fault::CutLink
             | Fault::CutOneWay
             | Fault::DelayLink
             | Fault::Flap) => {
-                between(plan, picker, fault, at);
+                add_path_fault(plan, picker, fault, at);
             }
-            fault => within(plan, picker, fault, at),
+            fault => add_node_fault(plan, picker, fault, at),
         }
     }
 }
 
 /// With a small probability, adds an action that divides the cluster into two or three zones with a separate
 /// latency between them.
-pub(super) fn zones(plan: &mut Plan, picker: &mut Picker) {
-    if plan.plain || !picker.chance(15) {
+pub(super) fn zones(plan: &mut ScenarioDraft, picker: &mut Picker) {
+    if plan.only_restarts || !picker.chance(15) {
         return;
     }
-    let first = picker.small(1, plan.nodes - 1);
-    let second = if picker.chance(30) { picker.small(0, plan.nodes - first) } else { 0 };
+    let first = picker.between_u32(1, plan.nodes - 1);
+    let second = if picker.chance(30) { picker.between_u32(0, plan.nodes - first) } else { 0 };
     let sizes = [first, second].into_iter().filter(|size| *size > 0).collect();
-    let longest = (silence(plan) / 8).min(100_000);
+    let longest = (detection_time_us(plan) / 8).min(100_000);
     let latency = Latency::Fixed(Duration::from_micros(picker.between(1, longest)));
-    let at = if picker.chance(70) { Duration::ZERO } else { moment(plan, picker) };
+    let at = if picker.chance(70) { Duration::ZERO } else { random_time(plan, picker) };
     plan.act(at, Act::Zones { sizes, latency });
 }
 
 /// Adds a fault that affects individual nodes or the whole cluster.
-fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
-    let node = picker.small(0, plan.nodes - 1);
-    let ends = at + span(plan, picker);
-    let most = silence(plan) * 2;
+fn add_node_fault(plan: &mut ScenarioDraft, picker: &mut Picker, fault: Fault, at: Duration) {
+    let node = picker.between_u32(0, plan.nodes - 1);
+    let ends = at + fault_duration(plan, picker);
+    let most = detection_time_us(plan) * 2;
     match fault {
         Fault::Crash | Fault::Leave => {
             plan.act(
@@ -113,7 +113,7 @@ fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
         // previous one can be ready.
         Fault::Rolling => {
             let (handoff, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
-            let left = plan.troubled_until.as_micros().saturating_sub(at.as_micros());
+            let left = plan.faults_until.as_micros().saturating_sub(at.as_micros());
             let most = (left / ready.as_micros()).min(u64::from(plan.nodes)) as u32;
             for (nth, node) in (0..most).enumerate() {
                 let at = at + ready * nth as u64;
@@ -146,9 +146,9 @@ fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
             plan.act(at, Act::Drift { node, ppm });
         }
         Fault::Churn => {
-            let nodes = picker.small(1, plan.nodes);
+            let nodes = picker.between_u32(1, plan.nodes);
             let nodes = picker.sample(plan.nodes, nodes);
-            let (up_us, down_us) = (turn(plan, picker), turn(plan, picker));
+            let (up_us, down_us) = (phase_length(plan, picker), phase_length(plan, picker));
             plan.act(at, Act::Churn { nodes, up_us, down_us, data: picker.chance(50), until_us: ends });
         }
         Fault::Network => {
@@ -164,9 +164,9 @@ fn within(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
 }
 
 /// Adds a fault that affects the paths between nodes.
-fn between(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
-    let (a, b) = picker.two(plan.nodes);
-    let ends = at + span(plan, picker);
+fn add_path_fault(plan: &mut ScenarioDraft, picker: &mut Picker, fault: Fault, at: Duration) {
+    let (a, b) = picker.distinct_pair(plan.nodes);
+    let ends = at + fault_duration(plan, picker);
     match fault {
         Fault::CutLink => plan.act(at, Act::CutLink { a, b }),
         Fault::CutOneWay => plan.act(at, Act::CutOneWay { from: a, to: b }),
@@ -176,11 +176,11 @@ fn between(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
             return plan.act(ends, Act::DelayLink { a, b, latency: None });
         }
         Fault::Flap => {
-            let (up_us, down_us) = (turn(plan, picker), turn(plan, picker));
+            let (up_us, down_us) = (phase_length(plan, picker), phase_length(plan, picker));
             return plan.act(at, Act::Flap { a, b, up_us, down_us, until_us: ends });
         }
         _ => {
-            let groups = split(plan.nodes, picker);
+            let groups = partition_groups(plan.nodes, picker);
             plan.act(at, Act::Partition { groups });
         }
     }
@@ -188,7 +188,7 @@ fn between(plan: &mut Plan, picker: &mut Picker, fault: Fault, at: Duration) {
 }
 
 /// Ends all active faults at `at`. Some stopped nodes are not restarted.
-pub(super) fn end(plan: &mut Plan, picker: &mut Picker, at: Duration) {
+pub(super) fn end(plan: &mut ScenarioDraft, picker: &mut Picker, at: Duration) {
     for timed in &mut plan.acts {
         timed.at_us = timed.at_us.min(at);
         if let Act::Flap { until_us, .. } | Act::Churn { until_us, .. } = &mut timed.act {
@@ -197,7 +197,7 @@ pub(super) fn end(plan: &mut Plan, picker: &mut Picker, at: Duration) {
     }
     plan.acts.sort_by_key(|timed| timed.at_us);
     plan.act(at, Act::Heal);
-    if !plan.plain {
+    if !plan.only_restarts {
         plan.act(at, Act::Network(plan.network));
     }
     for (a, b) in pairs_delayed(plan) {
@@ -249,7 +249,7 @@ pub(super) fn power_cuts(scenario: &mut Scenario, picker: &mut Picker) {
     scenario.acts.sort_by_key(|timed| timed.at_us);
 }
 
-fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
+fn pairs_delayed(plan: &ScenarioDraft) -> Vec<(u32, u32)> {
     let delayed = plan.acts.iter().filter_map(|timed| match &timed.act {
         Act::DelayLink { a, b, latency: Some(_) } => Some((*a, *b)),
         _ => None,
@@ -257,39 +257,43 @@ fn pairs_delayed(plan: &Plan) -> Vec<(u32, u32)> {
     delayed.collect()
 }
 
-fn restart(plan: &Plan, picker: &mut Picker, node: u32) -> Act {
+fn restart(plan: &ScenarioDraft, picker: &mut Picker, node: u32) -> Act {
     // Never move node 0. It is the seed node, so nodes that have not joined yet must find it at its original
     // address.
-    Act::Restart { node, data: picker.chance(50), moved: picker.chance(10) && !plan.plain && node > 0 }
+    Act::Restart {
+        node,
+        data: picker.chance(50),
+        moved: picker.chance(10) && !plan.only_restarts && node > 0,
+    }
 }
 
 /// Returns the approximate time to detect an unresponsive node, in microseconds.
-fn silence(plan: &Plan) -> u64 {
+fn detection_time_us(plan: &ScenarioDraft) -> u64 {
     plan.tuning.probe_us.as_micros() * (2 + u64::from(plan.tuning.suspicion_mult))
 }
 
 /// Chooses the mean duration of an up or down phase for flapping or churn.
-fn turn(plan: &Plan, picker: &mut Picker) -> Duration {
-    let silence = silence(plan);
-    TURN_MIN.max(Duration::from_micros(picker.between(silence / 10, silence * 2)))
+fn phase_length(plan: &ScenarioDraft, picker: &mut Picker) -> Duration {
+    let detection_time_us = detection_time_us(plan);
+    TURN_MIN.max(Duration::from_micros(picker.between(detection_time_us / 10, detection_time_us * 2)))
 }
 
-fn moment(plan: &Plan, picker: &mut Picker) -> Duration {
-    Duration::from_micros(picker.between(0, plan.troubled_until.as_micros()))
+fn random_time(plan: &ScenarioDraft, picker: &mut Picker) -> Duration {
+    Duration::from_micros(picker.between(0, plan.faults_until.as_micros()))
 }
 
 /// Chooses the duration of a fault. It ranges from too short for nodes to detect, up to the whole part of the
 /// scenario in which faults occur.
-fn span(plan: &Plan, picker: &mut Picker) -> Duration {
-    let longest = picker.pick(&[100_000, 2_000_000, plan.troubled_until.as_micros()]);
+fn fault_duration(plan: &ScenarioDraft, picker: &mut Picker) -> Duration {
+    let longest = picker.pick(&[100_000, 2_000_000, plan.faults_until.as_micros()]);
     Duration::from_micros(picker.between(1, longest))
 }
 
 /// Chooses a partition into two or three groups. The unlisted nodes form the last group.
-fn split(nodes: u32, picker: &mut Picker) -> Vec<Vec<u32>> {
+fn partition_groups(nodes: u32, picker: &mut Picker) -> Vec<Vec<u32>> {
     let mut shuffled = picker.sample(nodes, nodes);
-    let first = picker.small(1, nodes - 1);
-    let second = if picker.chance(25) { picker.small(0, nodes - first) } else { 0 };
+    let first = picker.between_u32(1, nodes - 1);
+    let second = if picker.chance(25) { picker.between_u32(0, nodes - first) } else { 0 };
     let rest = shuffled.split_off(first as usize);
     let mut groups = vec![shuffled];
     if second > 0 {

@@ -24,18 +24,18 @@ use picker::Picker;
 use rumormill_core::{Duration, Strategy, Tuning};
 
 /// A scenario under construction.
-struct Plan {
+struct ScenarioDraft {
     /// Whether the faults are limited to stopping and restarting nodes.
-    plain: bool,
+    only_restarts: bool,
     nodes: u32,
     tuning: Tuning,
     network: Network,
     /// End of the period in which faults and writes occur.
-    troubled_until: Duration,
+    faults_until: Duration,
     acts: Vec<Timed>,
 }
 
-impl Plan {
+impl ScenarioDraft {
     fn act(&mut self, at_us: Duration, act: Act) {
         self.acts.push(Timed { at_us, act });
     }
@@ -83,8 +83,8 @@ pub fn power_scenario(seed: u64) -> Scenario {
 /// Generates a scenario whose only fault is one temporary partition.
 pub fn cut_scenario(seed: u64) -> Scenario {
     let mut picker = Picker::new("cut", seed);
-    let nodes = picker.small(6, 50);
-    let count = picker.small(1, nodes / 2);
+    let nodes = picker.between_u32(6, 50);
+    let count = picker.between_u32(1, nodes / 2);
     let (at, lasts) = (Duration::from_secs(5), Duration::from_millis(picker.between(5_000, 200_000)));
     let group = picker.sample(nodes, count);
     let acts = [(at, Act::Partition { groups: vec![group] }), (at + lasts, Act::Heal)];
@@ -102,11 +102,12 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
     let nodes = setup::nodes(&mut picker);
     let network = setup::network(&mut picker);
     let tuning = setup::tuning(&mut picker, nodes, network);
-    let plain = picker.chance(15);
-    let (tuning, network) = if plain { setup::plain(&mut picker, tuning) } else { (tuning, network) };
+    let only_restarts = picker.chance(15);
+    let (tuning, network) =
+        if only_restarts { setup::lossless_setup(&mut picker, tuning) } else { (tuning, network) };
     let rounds = picker.between(8, 30);
-    let troubled_until = tuning.interval_us * rounds + Duration::from_secs(picker.between(1, 12));
-    let mut plan = Plan { plain, nodes, tuning, network, troubled_until, acts: Vec::new() };
+    let faults_until = tuning.interval_us * rounds + Duration::from_secs(picker.between(1, 12));
+    let mut plan = ScenarioDraft { only_restarts, nodes, tuning, network, faults_until, acts: Vec::new() };
     work::writes(&mut plan, &mut picker);
     if is_large {
         work::many_writes(&mut plan, &mut picker);
@@ -114,9 +115,9 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
     faults::faults(&mut plan, &mut picker);
     faults::zones(&mut plan, &mut Picker::new("zones", seed));
     let limits = setup::limits(&mut picker, is_large);
-    let ahead = if picker.chance(15) { picker.small(1, nodes - 1) } else { 0 };
+    let ahead = if picker.chance(15) { picker.between_u32(1, nodes - 1) } else { 0 };
     let start = if picker.chance(30) { Start::Join } else { Start::Known };
-    let quiet_from = quieten(&mut plan, &mut picker);
+    let quiet_from = end_faults(&mut plan, &mut picker);
     work::services(&mut plan, &mut picker);
     let bounds = Bounds::of(&plan.tuning, &plan.network, nodes, quiet_from);
     let forget = plan.tuning.forget_us;
@@ -140,8 +141,8 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
 
 /// Adds actions that end all faults and enable anti-entropy repair, so that the cluster can converge. Returns
 /// the time of the last action.
-fn quieten(plan: &mut Plan, picker: &mut Picker) -> Duration {
-    let at = plan.troubled_until;
+fn end_faults(plan: &mut ScenarioDraft, picker: &mut Picker) -> Duration {
+    let at = plan.faults_until;
     faults::end(plan, picker, at);
     let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
     if tuned || !plan.tuning.strategy.repairs() {

@@ -15,7 +15,7 @@ const CRASHED_AT: u64 = 3;
 pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
     // In a small cluster, a restart leaves a node alone. In a large one, member lists are compared in parts.
     let nodes = picker.pick(&[3, 3, 4, 5, 8, 20]);
-    let survivors = picker.small(2, (nodes - 1).min(4));
+    let survivors = picker.between_u32(2, (nodes - 1).min(4));
     let mut scenario = Scenario { name: format!("swarm-{seed}"), seed, nodes, ..Scenario::default() };
     let mut act = |at_s, act| scenario.acts.push(Timed { at_us: Duration::from_secs(at_s), act });
     for node in survivors..nodes {
@@ -30,7 +30,7 @@ pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
     }
     let mut at_s = CRASHED_AT;
     for _ in 0..picker.between(1, 3) {
-        let node = picker.small(0, survivors - 1);
+        let node = picker.between_u32(0, survivors - 1);
         at_s += picker.between(1, 30);
         act(at_s, if picker.chance(50) { Act::Leave { node } } else { Act::Crash { node } });
         at_s += picker.between(1, 15);

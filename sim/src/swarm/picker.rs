@@ -15,7 +15,7 @@ impl Picker {
         least + self.0.below(most.saturating_sub(least) + 1)
     }
 
-    pub(super) fn small(&mut self, least: u32, most: u32) -> u32 {
+    pub(super) fn between_u32(&mut self, least: u32, most: u32) -> u32 {
         self.between(least.into(), most.into()) as u32
     }
 
@@ -28,7 +28,7 @@ impl Picker {
     }
 
     /// Returns one of the outcomes, with a probability proportional to its weight.
-    pub(super) fn weighed<T: Copy>(&mut self, of: &[(u64, T)]) -> T {
+    pub(super) fn pick_weighted<T: Copy>(&mut self, of: &[(u64, T)]) -> T {
         let mut draw = self.0.below(of.iter().map(|(weight, _)| weight).sum());
         for (weight, outcome) in of {
             match draw.checked_sub(*weight) {
@@ -45,9 +45,9 @@ impl Picker {
     }
 
     /// Returns two distinct numbers below `bound`, which must be at least 2.
-    pub(super) fn two(&mut self, bound: u32) -> (u32, u32) {
-        let a = self.small(0, bound - 1);
-        let b = self.small(0, bound - 2);
+    pub(super) fn distinct_pair(&mut self, bound: u32) -> (u32, u32) {
+        let a = self.between_u32(0, bound - 1);
+        let b = self.between_u32(0, bound - 2);
         (a, if b >= a { b + 1 } else { b })
     }
 }

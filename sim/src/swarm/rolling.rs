@@ -50,7 +50,9 @@ impl Operator {
         self.act(Act::Leave { node });
         self.wait_for(|sim| !sim.node(node).up)?;
         self.act(Act::Restart { node, data: false, moved: false });
-        self.wait_for(|sim| sim.node(node).engine.is_some_and(|it| it.sync_status().source.is_some()))?;
+        self.wait_for(|sim| {
+            sim.node(node).engine.is_some_and(|engine| engine.sync_status().source.is_some())
+        })?;
         let peers: Vec<u32> = (0..self.sim.nodes()).filter(|peer| *peer != node).collect();
         for _ in 0..picker.between(0, 2) {
             self.wait(Duration::from_millis(picker.between(0, 3_000)));
@@ -78,7 +80,7 @@ fn is_synced(sim: &Sim, node: u32) -> bool {
 }
 
 pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
-    let (nodes, keys) = (picker.small(2, 4), picker.between(20, 80));
+    let (nodes, keys) = (picker.between_u32(2, 4), picker.between(20, 80));
     let strategy = picker.pick(&[Strategy::Hybrid, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]);
     let network = Network {
         latency: Latency::Fixed(Duration::from_millis(picker.between(1, 60))),
@@ -96,7 +98,7 @@ pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
     let sim = Sim::new(scenario.clone()).expect("the drawn settings are valid");
     let mut operator = Operator { sim, acts: Vec::new() };
     for key in 0..keys {
-        let node = picker.small(0, nodes - 1);
+        let node = picker.between_u32(0, nodes - 1);
         operator.act(Act::Set { node, key: format!("many/{key:02}"), value: "x".repeat(150).into() });
     }
     operator.wait(Duration::from_secs(10));

@@ -9,8 +9,8 @@ use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
 /// Chooses a cluster size. Small sizes are preferred, because most bugs need few nodes and small runs are
 /// cheap.
 pub(super) fn nodes(picker: &mut Picker) -> u32 {
-    let (least, most) = picker.weighed(&[(20, (2, 3)), (72, (4, 8)), (7, (9, 16)), (1, (20, 40))]);
-    picker.small(least, most)
+    let (least, most) = picker.pick_weighted(&[(20, (2, 3)), (72, (4, 8)), (7, (9, 16)), (1, (20, 40))]);
+    picker.between_u32(least, most)
 }
 
 pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tuning {
@@ -19,17 +19,17 @@ pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tunin
     let probe_us = (interval_us * picker.pick(&[1, 1, 2])).max(network.latency.longest() * 5);
     let links_max = picker.pick(&[8, 16, 64]).max(nodes.min(16));
     Tuning {
-        strategy: picker.weighed(&[
+        strategy: picker.pick_weighted(&[
             (20, Strategy::Random),
             (10, Strategy::Tree),
             (40, Strategy::Hybrid),
             (30, Strategy::Plumtree),
         ]),
-        mode: picker.weighed(&[(20, Mode::Push), (20, Mode::Pull), (60, Mode::PushPull)]),
-        fanout: picker.weighed(&[(70, 1), (20, 2), (10, 3)]),
+        mode: picker.pick_weighted(&[(20, Mode::Push), (20, Mode::Pull), (60, Mode::PushPull)]),
+        fanout: picker.pick_weighted(&[(70, 1), (20, 2), (10, 3)]),
         interval_us,
         jitter_percent: picker.pick(&[0, 10, 10, 40]),
-        arity: picker.weighed(&[(10, 1), (60, 2), (20, 3), (10, 5)]),
+        arity: picker.pick_weighted(&[(10, 1), (60, 2), (20, 3), (10, 5)]),
         cycles: picker.chance(85),
         limiter: limiter(picker, interval_us),
         probe_us,
@@ -44,7 +44,7 @@ pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tunin
 
 /// Returns settings and a network without loss or late responses, so that any wrong member status is a bug.
 /// The settings often have a short `forget_us`, so that stopped members are removed during the scenario.
-pub(super) fn plain(picker: &mut Picker, tuning: Tuning) -> (Tuning, Network) {
+pub(super) fn lossless_setup(picker: &mut Picker, tuning: Tuning) -> (Tuning, Network) {
     let longest = tuning.probe_us.as_micros().min(tuning.interval_us.as_micros()) / 12;
     let latency = Latency::Fixed(Duration::from_micros(picker.between(1, longest)));
     let forget_us =
@@ -54,13 +54,13 @@ pub(super) fn plain(picker: &mut Picker, tuning: Tuning) -> (Tuning, Network) {
 }
 
 fn limiter(picker: &mut Picker, interval_us: Duration) -> LimiterConfig {
-    let per_interval = picker.small(12, 40);
-    let reserve = picker.small(1, 6);
+    let per_interval = picker.between_u32(12, 40);
+    let reserve = picker.between_u32(1, 6);
     let window = LimiterConfig::Window { tokens: per_interval * 2, period_us: interval_us * 2, reserve };
     let refill = u64::from(per_interval) * 1_000_000 / interval_us.as_micros();
     let bucket =
         LimiterConfig::Bucket { capacity: per_interval, refill_per_s: refill.max(4) as u32, reserve };
-    picker.weighed(&[
+    picker.pick_weighted(&[
         (30, LimiterConfig::Unlimited),
         (40, LimiterConfig::default()),
         (20, bucket),
@@ -98,10 +98,10 @@ pub(super) fn network(picker: &mut Picker) -> Network {
     let tail =
         Latency::LongTail { median_us: ms(picker.between(1, 40)), p99_us: ms(picker.between(50, 300)) };
     let fixed = Latency::Fixed(ms(picker.between(1, 100)));
-    let latency = picker.weighed(&[(40, Latency::default()), (20, even), (20, tail), (20, fixed)]);
-    let loss_ppm = picker.weighed(&[(60, 0), (25, 20_000), (15, 100_000)]);
-    let duplicate_ppm = picker.weighed(&[(85, 0), (15, 50_000)]);
-    let reorder_ppm = picker.weighed(&[(85, 0), (15, 50_000)]);
+    let latency = picker.pick_weighted(&[(40, Latency::default()), (20, even), (20, tail), (20, fixed)]);
+    let loss_ppm = picker.pick_weighted(&[(60, 0), (25, 20_000), (15, 100_000)]);
+    let duplicate_ppm = picker.pick_weighted(&[(85, 0), (15, 50_000)]);
+    let reorder_ppm = picker.pick_weighted(&[(85, 0), (15, 50_000)]);
     Network { latency, loss_ppm, duplicate_ppm, reorder_ppm, ..Network::default() }
 }
 

@@ -1,23 +1,23 @@
 //! Generates the client workload of a scenario: writes of all kinds, on so few keys that they conflict, and
 //! service updates.
 
-use super::Plan;
+use super::ScenarioDraft;
 use super::picker::Picker;
 use crate::scenario::Act;
 use rumormill_core::Duration;
 use rumormill_core::Health;
 
-pub(super) fn writes(plan: &mut Plan, picker: &mut Picker) {
+pub(super) fn writes(plan: &mut ScenarioDraft, picker: &mut Picker) {
     let bursts = picker.between(2, 12);
     let keys = picker.between(1, 3);
     let mut value = 0;
     for _ in 0..bursts {
-        let start = picker.between(0, plan.troubled_until.as_micros() - 1);
+        let start = picker.between(0, plan.faults_until.as_micros() - 1);
         // Choose the duration of this burst of writes, in microseconds. If it is close to the network latency
         // or shorter, nodes write before they see each other's writes, which creates conflicts.
         let spread = picker.pick(&[1, 20_000, 500_000]);
         for _ in 0..picker.between(1, 8) {
-            let at = Duration::from_micros(start + picker.between(0, spread)).min(plan.troubled_until);
+            let at = Duration::from_micros(start + picker.between(0, spread)).min(plan.faults_until);
             value += 1;
             let act = write(picker, plan.nodes, keys, value);
             plan.act(at, act);
@@ -27,15 +27,15 @@ pub(super) fn writes(plan: &mut Plan, picker: &mut Picker) {
 
 /// Adds writes to thousands of registers, more than anti-entropy repair can transfer in one message. Many are
 /// overwritten by other nodes, and some are deleted.
-pub(super) fn many_writes(plan: &mut Plan, picker: &mut Picker) {
+pub(super) fn many_writes(plan: &mut ScenarioDraft, picker: &mut Picker) {
     let keys = picker.between(500, 3_000);
     let writes = keys + picker.between(0, keys);
-    let writers = picker.small(1, plan.nodes);
-    let until = picker.between(1, plan.troubled_until.as_micros());
+    let writers = picker.between_u32(1, plan.nodes);
+    let until = picker.between(1, plan.faults_until.as_micros());
     for value in 0..writes {
         // Write each key once, and then choose keys at random.
         let nth = if value < keys { value } else { picker.between(0, keys - 1) };
-        let (node, key) = (picker.small(0, writers - 1), format!("many/{nth:04}"));
+        let (node, key) = (picker.between_u32(0, writers - 1), format!("many/{nth:04}"));
         let at = Duration::from_micros(value * until / writes);
         let is_delete = value >= keys && picker.chance(20);
         let write = || Act::Set { node, key: key.clone(), value: value.into() };
@@ -44,13 +44,13 @@ pub(super) fn many_writes(plan: &mut Plan, picker: &mut Picker) {
 }
 
 /// In some scenarios, publishes, updates and withdraws services on a few nodes.
-pub(super) fn services(plan: &mut Plan, picker: &mut Picker) {
+pub(super) fn services(plan: &mut ScenarioDraft, picker: &mut Picker) {
     if !picker.chance(40) {
         return;
     }
     for _ in 0..picker.between(1, 12) {
-        let at = Duration::from_micros(picker.between(0, plan.troubled_until.as_micros() - 1));
-        let node = picker.small(0, plan.nodes.min(4) - 1);
+        let at = Duration::from_micros(picker.between(0, plan.faults_until.as_micros() - 1));
+        let node = picker.between_u32(0, plan.nodes.min(4) - 1);
         let service = picker.pick(&["web", "disk"]).to_owned();
         let health = picker.pick(&[Health::Up, Health::Degraded, Health::Down]);
         let reason = if picker.chance(50) { String::new() } else { "as drawn".to_owned() };
@@ -79,11 +79,11 @@ enum Write {
 }
 
 fn write(picker: &mut Picker, nodes: u32, keys: u64, value: u64) -> Act {
-    let node = picker.small(0, nodes - 1);
+    let node = picker.between_u32(0, nodes - 1);
     let nth = picker.between(1, keys);
     let key = |kind: &str| format!("{kind}-{nth}");
     let few = picker.between(1, 3);
-    match picker.weighed(&[
+    match picker.pick_weighted(&[
         (22, Write::Set),
         (4, Write::SetFor),
         (15, Write::Put),

@@ -1,6 +1,6 @@
 //! Checks that every write of a long sequence reaches every node.
 
-use super::{Row, Table, caused, or_never, since, until, yes};
+use super::{Row, Table, format_or_never, run_until_true, since, write_traffic, yes_or_no};
 use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use crate::steady::settle;
@@ -27,17 +27,17 @@ pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u6
     let mut sim = Sim::new(scenario).expect("a valid scenario");
     sim.keep_trace(0);
     sim.set_hashing(false);
-    let mut dice = Rng::new(hash::part("arrival", &[seed]));
+    let mut rng = Rng::new(hash::part("arrival", &[seed]));
     settle(&mut sim);
-    let before = caused(&sim);
+    let before = write_traffic(&sim);
     for n in 0..updates {
-        let node = dice.below(nodes.into()) as u32;
+        let node = rng.below(nodes.into()) as u32;
         let write = Act::Set { node, key: format!("u{n}"), value: n.into() };
         sim.apply(write).expect("all nodes are running and the value is valid");
         sim.run_until(sim.now() + Duration::from_millis(1), u32::MAX);
     }
-    let took = until(&mut sim, Duration::from_secs(120), Sim::is_converged);
-    let messages = since(caused(&sim), before).messages;
+    let took = run_until_true(&mut sim, Duration::from_secs(120), Sim::is_converged);
+    let messages = since(write_traffic(&sim), before).messages;
     let keys: Vec<Key> = (0..updates).map(|n| Key::new(&format!("u{n}")).expect("a short key")).collect();
     let lacking = |engine: &rumormill_core::Engine<rumormill_core::Store>| {
         keys.iter().filter(|key| engine.state().register(key).is_none()).count() as u64
@@ -80,8 +80,8 @@ fn row(nodes: u32, strategy: Strategy) -> Row {
             strategy.to_string(),
             nodes.to_string(),
             arrival.missing.to_string(),
-            yes(arrival.missing == 0),
-            or_never(arrival.took.map(Duration::as_millis)),
+            yes_or_no(arrival.missing == 0),
+            format_or_never(arrival.took.map(Duration::as_millis)),
             format!("{:.2}", arrival.messages as f64 / 10_000.0 / f64::from(nodes - 1)),
         ]
     })

@@ -23,7 +23,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     sim.run_until(sim.now() + Duration::from_secs(30), u32::MAX);
     let start = sim.now();
     let mut written: Vec<(Key, Instant)> = Vec::new();
-    // For each node, the indices in `written` of the writes that it has not received yet.
+    // For each node, the indices in `write_target` of the writes that it has not received yet.
     let mut lacking: Vec<Vec<u32>> = vec![Vec::new(); nodes as usize];
     let mut took = Vec::new();
     while (written.len() < nodes as usize || lacking.iter().any(|lacks| !lacks.is_empty()))

@@ -1,7 +1,7 @@
 //! Time to detect a killed process or an unresponsive machine, under the network conditions for which other
 //! libraries have published figures.
 
-use super::detection::notice;
+use super::detection::observe_failure;
 use super::{Row, Table};
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario};
@@ -14,7 +14,7 @@ const RUNS: u64 = 30;
 
 /// Applies the failure `act` in `RUNS` simulations. Returns the time that each node took to mark the failed
 /// member as down, in ascending order.
-fn times(act: Act) -> Vec<Duration> {
+fn detection_times(act: Act) -> Vec<Duration> {
     let ms = Duration::from_millis;
     let latency = Latency::Uniform { min_us: ms(1), max_us: ms(3) };
     let network = Network { latency, loss_ppm: 10_000, ..Network::default() };
@@ -24,7 +24,7 @@ fn times(act: Act) -> Vec<Duration> {
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         sim.run_until(sim.now() + Duration::from_secs(10), u32::MAX);
-        notice(&mut sim, act.clone(), NODES / 2).1
+        observe_failure(&mut sim, act.clone(), NODES / 2).1
     };
     let mut times: Vec<Duration> = (1..=RUNS).flat_map(run).collect();
     times.sort();
@@ -34,7 +34,7 @@ fn times(act: Act) -> Vec<Duration> {
 pub(super) fn table() -> Table {
     let row = |what: &'static str, act: Act| -> Row {
         Box::new(move || {
-            let times = times(act.clone());
+            let times = detection_times(act.clone());
             let at = |percent: usize| times.get(times.len() * percent / 100);
             let cell = |percent| {
                 at(percent).map_or("–".into(), |time| format!("{:.2}", time.as_millis() as f64 / 1e3))

@@ -15,7 +15,7 @@ const NODES: u32 = 50;
 const SEEDS: u64 = 3;
 
 /// Duration of the observation period, in which false positives are counted and no member crashes.
-const WATCHED: Duration = Duration::from_secs(120);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(120);
 
 /// Failure detection times and false positives, combined over several simulations. Within one simulation,
 /// repeated suspicions of the same incarnation of a member count once.
@@ -63,7 +63,7 @@ pub enum Processes {
 
 impl Processes {
     /// Returns the number of impaired members.
-    fn excused(self) -> u32 {
+    fn impaired_count(self) -> u32 {
         match self {
             Self::Steady => 0,
             Self::Blocked { count, .. } | Self::Far { count, .. } => count,
@@ -98,11 +98,11 @@ pub fn run(tuning: Tuning, loss_ppm: u32, processes: Processes, seeds: u64) -> D
 }
 
 fn count_false_positives(sim: &mut Sim, processes: Processes, found: &mut Detection) {
-    let end = sim.now() + WATCHED;
+    let end = sim.now() + OBSERVATION_PERIOD;
     let before = sim.totals().messages;
     let mut false_positives = FalsePositives::default();
-    let excused = processes.excused() as usize;
-    let healthy: BTreeSet<NodeId> = sim.iter().skip(excused).map(|node| node.id.clone()).collect();
+    let impaired_count = processes.impaired_count() as usize;
+    let healthy: BTreeSet<NodeId> = sim.iter().skip(impaired_count).map(|node| node.id.clone()).collect();
     if let Processes::Far { count, latency } = processes {
         let latency = Some(Latency::Fixed(latency));
         for (a, b) in (0..count).flat_map(|a| (count..NODES).map(move |b| (a, b))) {
@@ -155,7 +155,7 @@ impl FalsePositives {
 }
 
 fn measure_detection(sim: &mut Sim, found: &mut Detection) {
-    let (suspected, down) = notice(sim, Act::Crash { node: NODES - 1 }, NODES - 1);
+    let (suspected, down) = observe_failure(sim, Act::Crash { node: NODES - 1 }, NODES - 1);
     found.suspected.extend(suspected);
     found.first.extend(down.iter().min());
     if down.len() as u32 == NODES - 1 {
@@ -165,7 +165,7 @@ fn measure_detection(sim: &mut Sim, found: &mut Detection) {
 
 /// Applies an action that makes `victim` fail and runs for two minutes. Returns the time until the first
 /// suspicion, and the time at which each node marked the victim as down, if it did.
-pub(super) fn notice(sim: &mut Sim, act: Act, victim: u32) -> (Option<Duration>, Vec<Duration>) {
+pub(super) fn observe_failure(sim: &mut Sim, act: Act, victim: u32) -> (Option<Duration>, Vec<Duration>) {
     let id = sim.node(victim).id.clone();
     sim.take_trace();
     sim.apply(act).expect("the node is running");
@@ -273,10 +273,14 @@ fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
             mean(&found.all),
             found.suspicions.to_string(),
             found.deaths.to_string(),
-            format!("{:.1}", found.doubted as f64 / (SEEDS * WATCHED.as_micros() / 60_000_000) as f64),
             format!(
                 "{:.1}",
-                found.messages as f64 / (SEEDS * u64::from(NODES) * WATCHED.as_micros() / 1_000_000) as f64
+                found.doubted as f64 / (SEEDS * OBSERVATION_PERIOD.as_micros() / 60_000_000) as f64
+            ),
+            format!(
+                "{:.1}",
+                found.messages as f64
+                    / (SEEDS * u64::from(NODES) * OBSERVATION_PERIOD.as_micros() / 1_000_000) as f64
             ),
         ]
     })

@@ -1,6 +1,6 @@
 //! The number of messages needed to converge after concurrent writes to one key.
 
-use super::{Row, Table, caused, or_never, since, until};
+use super::{Row, Table, format_or_never, run_until_true, since, write_traffic};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use crate::steady::settle;
@@ -24,15 +24,16 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
     sim.keep_trace(0);
     sim.set_hashing(false);
     settle(&mut sim);
-    let before = caused(&sim);
+    let before = write_traffic(&sim);
     for node in 0..edits {
         let edit = Act::Set { node, key: "shared".into(), value: node.into() };
         sim.apply(edit).expect("all nodes are running and the value is valid");
     }
-    let took = until(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
+    let took =
+        run_until_true(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
     // Include the remaining messages of rounds that started before convergence.
     sim.run_until(sim.now() + Duration::from_secs(5), u32::MAX);
-    Settled { messages: since(caused(&sim), before).messages, took }
+    Settled { messages: since(write_traffic(&sim), before).messages, took }
 }
 
 pub(super) fn table() -> Table {
@@ -76,8 +77,8 @@ fn row(nodes: u32, edits: u32, strategy: Strategy) -> Row {
             nodes.to_string(),
             edits.to_string(),
             format!("{mean:.0}"),
-            or_never(runs.iter().map(|run| run.messages).max()),
-            or_never(took.and_then(|took| took.into_iter().max())),
+            format_or_never(runs.iter().map(|run| run.messages).max()),
+            format_or_never(took.and_then(|took| took.into_iter().max())),
             format!("{:.2}", mean / f64::from(nodes * edits)),
         ]
     })

@@ -1,6 +1,6 @@
 //! The time and traffic needed to form a cluster when all nodes join through one seed simultaneously.
 
-use super::{Row, Table, or_never, until};
+use super::{Row, Table, format_or_never, run_until_true};
 use crate::scenario::{Scenario, Start};
 use crate::sim::Sim;
 use rumormill_core::{Duration, Instant, MessageKind};
@@ -43,7 +43,7 @@ pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> For
         }
         progress(sim.now(), known / u64::from(nodes));
     };
-    let took = until(&mut sim, Duration::from_secs(120), |sim| {
+    let took = run_until_true(&mut sim, Duration::from_secs(120), |sim| {
         if sim.now() >= check_at {
             check_at = sim.now() + SAMPLE_INTERVAL;
             look(sim);
@@ -89,7 +89,7 @@ fn row(nodes: u32) -> Row {
         let Formation { took, dials, links_max, links, lists, bytes } = run(nodes, 1, |_, _| {});
         vec![
             nodes.to_string(),
-            or_never(took.map(|took| took.as_micros() / 1_000)),
+            format_or_never(took.map(|took| took.as_micros() / 1_000)),
             links_max.to_string(),
             format!("{links:.1}"),
             format!("{dials:.1}"),

@@ -15,7 +15,7 @@ const SEEDS: u64 = 1_000;
 
 /// Maximum time by which a simulated partition outlasts the longest suspicion timeout. The shortest partition
 /// lasts half of that timeout.
-const BEYOND: Duration = Duration::from_secs(15);
+const EXTRA_PARTITION_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// Simulates a partition that heals. Returns `true` if a node marked a member on its own side of the
 /// partition as down.
@@ -23,7 +23,8 @@ fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let network = Network { loss_ppm: rng.below(10_001) as u32, ..Network::default() };
     let count = if nodes < 10 { 1 } else { 2 + rng.below(23) as u32 };
-    let lasts = longest / 2 + Duration::from_micros(rng.below((longest / 2 + BEYOND).as_micros()));
+    let lasts =
+        longest / 2 + Duration::from_micros(rng.below((longest / 2 + EXTRA_PARTITION_TIME_MAX).as_micros()));
     let cut_off = rng.sample(nodes, count);
     let scenario = Scenario { name: "heal".into(), seed, nodes, network, ..Scenario::default() };
     let mut sim = Sim::new(scenario).expect("a valid scenario");

@@ -1,6 +1,6 @@
 //! The traffic of an idle cluster.
 
-use super::{Row, Table, yes};
+use super::{Row, Table, yes_or_no};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use rumormill_core::{Duration, MessageKind, Strategy, Tuning};
@@ -78,7 +78,7 @@ fn row(nodes: u32, strategy: Strategy) -> Row {
             format!("{:.0}", idle.bytes),
             format!("{:.0}", idle.greeting_bytes),
             format!("{:.2}", idle.messages),
-            yes(idle.bytes < 150.0),
+            yes_or_no(idle.bytes < 150.0),
         ]
     })
 }

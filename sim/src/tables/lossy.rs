@@ -44,9 +44,9 @@ fn row(strategy: Strategy) -> Row {
         sim.keep_trace(0);
         sim.set_hashing(false);
         settle(&mut sim);
-        let mut dice = Rng::new(hash::part("lossy", &[1]));
+        let mut rng = Rng::new(hash::part("lossy", &[1]));
         let mut took = |sim: &mut Sim| {
-            let heard = broadcast(sim, dice.below(NODES.into()) as u32, Duration::from_secs(5));
+            let heard = broadcast(sim, rng.below(NODES.into()) as u32, Duration::from_secs(5));
             if heard.nodes == NODES { heard.last_us as f64 / 1_000.0 } else { f64::INFINITY }
         };
         let took: Vec<f64> = (0..WRITES).map(|_| took(&mut sim)).collect();

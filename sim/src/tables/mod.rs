@@ -22,7 +22,7 @@ mod starved;
 mod steady;
 
 use crate::sim::Sim;
-use crate::steady::CAUSED;
+use crate::steady::WRITE_MESSAGE_KINDS;
 use rumormill_core::Duration;
 use rumormill_core::engine::Tally;
 use std::fmt::Write;
@@ -98,12 +98,11 @@ fn line<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
     writeln!(page, "| {} |", cells.join(" | ")).expect("writing to a String cannot fail");
 }
 
-/// Returns the number and size of all messages sent so far whose kind is in `CAUSED`, the kinds that writes
+/// Returns the number and size of all messages sent so far whose kind is in `WRITE_MESSAGE_KINDS`, the kinds that writes
 /// add to an idle cluster's traffic.
-fn caused(sim: &Sim) -> Tally {
-    CAUSED.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| Tally {
-        messages: sum.messages + tally.messages,
-        bytes: sum.bytes + tally.bytes,
+fn write_traffic(sim: &Sim) -> Tally {
+    WRITE_MESSAGE_KINDS.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| {
+        Tally { messages: sum.messages + tally.messages, bytes: sum.bytes + tally.bytes }
     })
 }
 
@@ -113,7 +112,7 @@ fn since(now: Tally, before: Tally) -> Tally {
 
 /// Runs the simulation until `holds` returns `true`, checking every 2 ms. Returns the elapsed simulated time,
 /// or `None` if the condition does not hold within `allowed`.
-fn until(sim: &mut Sim, allowed: Duration, mut holds: impl FnMut(&Sim) -> bool) -> Option<Duration> {
+fn run_until_true(sim: &mut Sim, allowed: Duration, mut holds: impl FnMut(&Sim) -> bool) -> Option<Duration> {
     let start = sim.now();
     while !holds(sim) {
         if sim.now().since(start) >= allowed {
@@ -124,10 +123,10 @@ fn until(sim: &mut Sim, allowed: Duration, mut holds: impl FnMut(&Sim) -> bool) 
     Some(sim.now().since(start))
 }
 
-fn or_never<T: ToString>(value: Option<T>) -> String {
+fn format_or_never<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "never".into(), |value| value.to_string())
 }
 
-fn yes(met: bool) -> String {
+fn yes_or_no(met: bool) -> String {
     if met { "yes" } else { "**no**" }.into()
 }

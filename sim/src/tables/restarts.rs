@@ -7,7 +7,7 @@ use rumormill_core::{Duration, MessageKind};
 
 /// The kind of membership change that takes place while writes are being measured.
 #[derive(Debug, Clone, Copy)]
-enum Trouble {
+enum MembershipChange {
     /// All nodes join through one seed simultaneously.
     Forms,
     /// Every tenth node restarts, one at a time.
@@ -32,8 +32,8 @@ struct Cost {
     longest: Duration,
 }
 
-fn run(nodes: u32, trouble: Trouble) -> Cost {
-    let start = if matches!(trouble, Trouble::Forms) { Start::Join } else { Start::Known };
+fn run(nodes: u32, change: MembershipChange) -> Cost {
+    let start = if matches!(change, MembershipChange::Forms) { Start::Join } else { Start::Known };
     let mut sim = Sim::new(Scenario { name: "restarts".into(), nodes, start, ..Scenario::default() })
         .expect("a valid scenario");
     sim.keep_trace(0);
@@ -41,23 +41,24 @@ fn run(nodes: u32, trouble: Trouble) -> Cost {
     if start == Start::Known {
         sim.run_until(sim.now() + Duration::from_secs(60), u32::MAX);
     }
-    let troubled: Vec<u32> = (0..nodes).filter(|node| node % 10 == 5).collect();
+    let restarted_nodes: Vec<u32> = (0..nodes).filter(|node| node % 10 == 5).collect();
     let before = sim.sent_of_kind(MessageKind::Members);
-    match trouble {
-        Trouble::Crash => troubled.iter().for_each(|node| {
+    match change {
+        MembershipChange::Crash => restarted_nodes.iter().for_each(|node| {
             sim.apply(Act::Crash { node: *node }).expect("the node is running");
         }),
-        Trouble::Churn => {
+        MembershipChange::Churn => {
             let (up_us, down_us) = (Duration::from_secs(10), Duration::from_secs(2));
             let until_us = sim.now().since(rumormill_core::Instant::ZERO) + Duration::from_secs(60);
-            let churn = Act::Churn { nodes: troubled.clone(), up_us, down_us, data: true, until_us };
+            let churn = Act::Churn { nodes: restarted_nodes.clone(), up_us, down_us, data: true, until_us };
             sim.apply(churn).expect("the nodes exist");
         }
         _ => {}
     }
     let mut cost = Cost::default();
     for turn in 0..60 {
-        let next = troubled.get(turn / 3).filter(|_| matches!(trouble, Trouble::Rolling));
+        let next =
+            if matches!(change, MembershipChange::Rolling) { restarted_nodes.get(turn / 3) } else { None };
         if let Some(&node) = next {
             match turn % 3 {
                 0 => sim.apply(Act::Leave { node }).expect("the node is running"),
@@ -104,17 +105,17 @@ pub(super) fn table() -> Table {
             "membership traffic per node (kB)",
         ],
         rows: vec![
-            row("all join simultaneously", 200, Trouble::Forms),
-            row("rolling restart of 20", 200, Trouble::Rolling),
-            row("20 crash and restart repeatedly", 200, Trouble::Churn),
-            row("100 crash simultaneously", 1_000, Trouble::Crash),
+            row("all join simultaneously", 200, MembershipChange::Forms),
+            row("rolling restart of 20", 200, MembershipChange::Rolling),
+            row("20 crash and restart repeatedly", 200, MembershipChange::Churn),
+            row("100 crash simultaneously", 1_000, MembershipChange::Crash),
         ],
     }
 }
 
-fn row(what: &'static str, nodes: u32, trouble: Trouble) -> Row {
+fn row(what: &'static str, nodes: u32, change: MembershipChange) -> Row {
     Box::new(move || {
-        let cost = run(nodes, trouble);
+        let cost = run(nodes, change);
         let expected = f64::from(60 * (nodes - nodes / 10 - 1));
         let per_node = |count: u64| count as f64 / f64::from(nodes);
         vec![

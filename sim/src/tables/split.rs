@@ -1,6 +1,6 @@
 //! The time and traffic needed to converge after a partition during which both sides wrote.
 
-use super::{Row, Table, caused, or_never, since, until, yes};
+use super::{Row, Table, format_or_never, run_until_true, since, write_traffic, yes_or_no};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
 use crate::steady::settle;
@@ -36,10 +36,10 @@ pub fn run(nodes: u32, writes: u32, apart: Duration, strategy: Strategy, seed: u
         sim.run_until(sim.now() + pause, u32::MAX);
     }
     sim.run_until(heal_at, u32::MAX);
-    let before = caused(&sim);
+    let before = write_traffic(&sim);
     sim.apply(Act::Heal).expect("healing cannot fail");
-    let took = until(&mut sim, Duration::from_secs(60), Sim::is_converged);
-    Healed { took, bytes: since(caused(&sim), before).bytes }
+    let took = run_until_true(&mut sim, Duration::from_secs(60), Sim::is_converged);
+    Healed { took, bytes: since(write_traffic(&sim), before).bytes }
 }
 
 pub(super) fn table() -> Table {
@@ -84,8 +84,8 @@ fn row(strategy: Strategy, apart_s: u64, writes: u32) -> Row {
             strategy.to_string(),
             apart_s.to_string(),
             writes.to_string(),
-            or_never(longest.map(|ms| format!("{:.2}", ms as f64 / 1_000.0))),
-            yes(longest.is_some_and(|ms| ms <= 2_000)),
+            format_or_never(longest.map(|ms| format!("{:.2}", ms as f64 / 1_000.0))),
+            yes_or_no(longest.is_some_and(|ms| ms <= 2_000)),
             format!("{:.0}", bytes / 1_000.0),
             format!("{:.0}", bytes / f64::from(writes * 2 * 50)),
         ]

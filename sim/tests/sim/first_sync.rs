@@ -18,7 +18,7 @@ fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
     let mut longest_sync_s = 0;
     for scenario in rolling_scenarios().take(20) {
         let count =
-            |is_wanted: fn(&Act) -> bool| scenario.acts.iter().filter(|it| is_wanted(&it.act)).count();
+            |is_wanted: fn(&Act) -> bool| scenario.acts.iter().filter(|timed| is_wanted(&timed.act)).count();
         assert_eq!(
             count(|act| matches!(act, Act::Restart { .. })),
             scenario.nodes as usize,

@@ -19,7 +19,7 @@ fn delivery_path_lists_every_hop_from_the_writer() {
         // Restart the writer and some forwarding nodes, with or without their data.
         for (node, data) in [(4, false), (5, true), (6, false), (0, false), (1, true), (4, false)] {
             let learned = |sim: &Sim| sim.latest().and_then(|watch| watch.learned(node));
-            let kept = learned(&sim).filter(|_| data);
+            let kept = if data { learned(&sim) } else { None };
             apply(&mut sim, Act::Crash { node });
             run_for(&mut sim, 100);
             apply(&mut sim, Act::Restart { node, data, moved: false });
@@ -137,11 +137,12 @@ fn pending_probes_and_suspicion_deadlines_are_reported() {
     let mut sim = tuned(Strategy::Hybrid, 10);
     apply(&mut sim, Act::Crash { node: 7 });
     let gone = sim.node(7).id.clone();
-    let awaits = |sim: &Sim| (0..7).find(|node| engine(sim, *node).pending_probes().any(|it| *it.id == gone));
+    let awaits =
+        |sim: &Sim| (0..7).find(|node| engine(sim, *node).pending_probes().any(|probe| *probe.id == gone));
     within(&mut sim, 10_000, "probed", |sim| awaits(sim).is_some());
     let asker = awaits(&sim).expect("the node was probed");
     let awaited =
-        engine(&sim, asker).pending_probes().find(|it| *it.id == gone).expect("the probe is pending");
+        engine(&sim, asker).pending_probes().find(|probe| *probe.id == gone).expect("the probe is pending");
     // An engine reports times on its node's local clock, so compare them with that clock instead of the
     // simulated time.
     let clock = |sim: &Sim| sim.node(asker).clock;

@@ -9,7 +9,7 @@ fn tuning(fanout: u32) -> Tuning {
 }
 
 /// Returns a cluster whose broadcast tree has been built by a few writes at different nodes.
-fn grown(scenario: Scenario) -> Sim {
+fn with_formed_tree(scenario: Scenario) -> Sim {
     let mut sim = start(scenario);
     run_for(&mut sim, 2_000);
     for turn in 0..5 {
@@ -51,7 +51,8 @@ fn steady_state_delivers_each_write_about_once_per_node() {
 #[test]
 fn tree_recovers_from_crashes_during_a_broadcast() {
     for seed in 1..=6 {
-        let mut sim = grown(Scenario { nodes: 60, seed, tuning: tuning(0), ..Scenario::default() });
+        let mut sim =
+            with_formed_tree(Scenario { nodes: 60, seed, tuning: tuning(0), ..Scenario::default() });
         let sender = seed as u32;
         set(&mut sim, sender, "color", "red");
         run_for(&mut sim, 22);
@@ -79,7 +80,8 @@ fn tree_recovers_from_crashes_during_a_broadcast() {
 fn concurrent_writes_are_delivered_despite_loss() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 150_000, ..Network::default() };
-        let mut sim = grown(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
+        let mut sim =
+            with_formed_tree(Scenario { nodes: 30, seed, tuning: tuning(1), network, ..Scenario::default() });
         for turn in 0..4 {
             for node in 0..30 {
                 apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -96,7 +98,8 @@ fn concurrent_writes_are_delivered_despite_loss() {
 #[test]
 fn broadcasts_bypass_cut_links_and_recover_from_partitions() {
     for seed in [1, 2] {
-        let mut sim = grown(Scenario { nodes: 50, seed, tuning: tuning(1), ..Scenario::default() });
+        let mut sim =
+            with_formed_tree(Scenario { nodes: 50, seed, tuning: tuning(1), ..Scenario::default() });
         for node in 0..50 {
             apply(&mut sim, Act::CutLink { a: node, b: (node * 13 + 5) % 50 });
         }
@@ -170,7 +173,7 @@ fn seed_determines_the_trace_hash() {
 
 #[test]
 fn strategy_can_be_changed_at_run_time() {
-    let mut sim = grown(Scenario { nodes: 30, tuning: tuning(1), ..Scenario::default() });
+    let mut sim = with_formed_tree(Scenario { nodes: 30, tuning: tuning(1), ..Scenario::default() });
     for strategy in
         [Strategy::Hybrid, Strategy::Plumtree, Strategy::Tree, Strategy::Plumtree, Strategy::Random]
     {
@@ -188,7 +191,8 @@ fn strategy_can_be_changed_at_run_time() {
 fn fifty_nodes_converge_despite_loss_and_crashes() {
     for seed in [1, 2] {
         let network = Network { loss_ppm: 100_000, ..Network::default() };
-        let mut sim = grown(Scenario { nodes: 50, seed, tuning: tuning(1), network, ..Scenario::default() });
+        let mut sim =
+            with_formed_tree(Scenario { nodes: 50, seed, tuning: tuning(1), network, ..Scenario::default() });
         for turn in 0..40 {
             let node = 10 + turn * 7 % 40;
             apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -209,7 +213,7 @@ fn fifty_nodes_converge_despite_loss_and_crashes() {
 fn tight_rate_limit_delays_writes_but_loses_none() {
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 8, reserve: 2 };
     let tuning = Tuning { limiter, ..tuning(1) };
-    let mut sim = grown(Scenario { nodes: 30, tuning, ..Scenario::default() });
+    let mut sim = with_formed_tree(Scenario { nodes: 30, tuning, ..Scenario::default() });
     for turn in 0..90 {
         apply(&mut sim, Act::Increment { node: turn % 30, key: "n".into(), by: 1 });
         run_for(&mut sim, 10);

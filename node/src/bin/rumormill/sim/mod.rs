@@ -14,7 +14,7 @@ pub(crate) use args::{RunArgs, SwarmArgs};
 use crate::support::exit::Exit;
 use crate::support::output::print;
 use anyhow::anyhow;
-use play::{Failure, Played};
+use play::{Failure, SeedResults};
 use rumormill_sim::{ExtendedScenario, shrink, swarm};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -40,12 +40,12 @@ struct Finding {
     violation: rumormill_sim::Violation,
     /// `None` if the scenario could not be saved.
     #[serde(flatten)]
-    kept: Option<Kept>,
+    saved: Option<SavedScenario>,
 }
 
 /// The path of the saved, shrunk scenario and the command that replays it.
 #[derive(Debug, Serialize)]
-struct Kept {
+struct SavedScenario {
     scenario: PathBuf,
     replay: String,
 }
@@ -63,8 +63,8 @@ pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     let is_single = seeds.end - seeds.first == 1;
     let single = is_single.then(|| with_seed(&scenario, seeds.first));
     let hash = single.map(|single| trace::hash(&single, args.trace.as_deref())).transpose()?;
-    let played = play::play(seeds, None, |seed| with_seed(&scenario, seed));
-    finish(played, hash, args.json)
+    let summary = play::run_seeds(seeds, None, |seed| with_seed(&scenario, seed));
+    finish(summary, hash, args.json)
 }
 
 fn with_seed(scenario: &ExtendedScenario, seed: u64) -> ExtendedScenario {
@@ -84,11 +84,11 @@ pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
         (_, true) => swarm::power_scenario(seed).into(),
         _ => swarm::extended_scenario(seed),
     };
-    finish(play::play(seeds, until, draw), None, args.json)
+    finish(play::run_seeds(seeds, until, draw), None, args.json)
 }
 
-fn finish(played: Played, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
-    let Played { seeds, settled, took, failure } = played;
+fn finish(summary: SeedResults, hash: Option<u64>, json: bool) -> anyhow::Result<()> {
+    let SeedResults { seeds, settled, took, failure } = summary;
     let failure = failure.map(|failure| shrink_and_save(&failure)).transpose()?;
     let failed = failure.is_some();
     let trace_hash = hash.map(|hash| format!("{hash:016x}"));
@@ -106,20 +106,23 @@ fn shrink_and_save(failure: &Failure) -> anyhow::Result<Finding> {
         Some((scenario, violation)) => (scenario, violation),
         None => (scenario, violation),
     };
-    let kept = keep(scenario, &[PathBuf::from("."), std::env::temp_dir()])?;
-    Ok(Finding { seed: scenario.base.seed, violation: violation.clone(), kept })
+    let saved = save_scenario(scenario, &[PathBuf::from("."), std::env::temp_dir()])?;
+    Ok(Finding { seed: scenario.base.seed, violation: violation.clone(), saved })
 }
 
-/// Writes `scenario` to the first writable directory in `folders`. If there is none, prints it to stderr so
+/// Writes `scenario` to the first writable directory in `directories`. If there is none, prints it to stderr so
 /// that the finding is not lost.
-fn keep(scenario: &ExtendedScenario, folders: &[PathBuf]) -> anyhow::Result<Option<Kept>> {
+fn save_scenario(
+    scenario: &ExtendedScenario,
+    directories: &[PathBuf],
+) -> anyhow::Result<Option<SavedScenario>> {
     let name = format!("rumormill-seed-{}.json", scenario.base.seed);
     let text = serde_json::to_string_pretty(scenario)?;
-    for path in folders.iter().map(|folder| folder.join(&name)) {
+    for path in directories.iter().map(|directory| directory.join(&name)) {
         match std::fs::write(&path, &text) {
             Ok(()) => {
                 let replay = format!("rumormill sim run {}", path.display());
-                return Ok(Some(Kept { scenario: path, replay }));
+                return Ok(Some(SavedScenario { scenario: path, replay }));
             }
             Err(error) => eprintln!("failed to write {}: {error}", path.display()),
         }
@@ -138,11 +141,11 @@ fn format_report(report: &Report) -> String {
     let ran = format!("{hash}{seeds} seeds in {seconds:.1} s{early}");
     match failure {
         None => format!("{ran}: every property holds\n"),
-        Some(Finding { seed, violation, kept }) => {
-            let kept = kept.as_ref().map(|Kept { scenario, replay }| {
+        Some(Finding { seed, violation, saved }) => {
+            let saved = saved.as_ref().map(|SavedScenario { scenario, replay }| {
                 format!("shrunken scenario: {}\nreplay: {replay}\n", scenario.display())
             });
-            format!("{ran}\nseed {seed}: {violation}\n{}", kept.unwrap_or_default())
+            format!("{ran}\nseed {seed}: {violation}\n{}", saved.unwrap_or_default())
         }
     }
 }

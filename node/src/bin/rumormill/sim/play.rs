@@ -13,7 +13,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The result of running a range of seeds.
 #[derive(Debug)]
-pub(crate) struct Played {
+pub(crate) struct SeedResults {
     pub(crate) seeds: u64,
     pub(crate) settled: u64,
     pub(crate) took: Duration,
@@ -29,21 +29,22 @@ pub(crate) struct Failure {
 
 /// Runs the scenario for each seed until all seeds have run, `until` has passed or a property is violated. If
 /// several seeds fail, the lowest one is reported.
-pub(crate) fn play(
+pub(crate) fn run_seeds(
     seeds: Seeds,
     until: Option<Instant>,
     scenario: impl Fn(u64) -> ExtendedScenario + Sync,
-) -> Played {
+) -> SeedResults {
     let started = Instant::now();
     let threads = crate::support::threads::cores();
-    let (next, over) = (AtomicU64::new(seeds.first), AtomicBool::new(false));
+    let (next, has_failed) = (AtomicU64::new(seeds.first), AtomicBool::new(false));
     let (sender, results) = mpsc::sync_channel(threads);
-    let mut played = Played { seeds: 0, settled: 0, took: Duration::ZERO, failure: None };
+    let mut summary = SeedResults { seeds: 0, settled: 0, took: Duration::ZERO, failure: None };
     thread::scope(|scope| {
         for _ in 0..threads {
-            let (sender, next, over, scenario) = (sender.clone(), &next, &over, &scenario);
+            let (sender, next, has_failed, scenario) = (sender.clone(), &next, &has_failed, &scenario);
             scope.spawn(move || {
-                while !over.load(Ordering::Relaxed) && until.is_none_or(|until| Instant::now() < until) {
+                while !has_failed.load(Ordering::Relaxed) && until.is_none_or(|until| Instant::now() < until)
+                {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if seed >= seeds.end {
                         return;
@@ -63,20 +64,20 @@ pub(crate) fn play(
         drop(sender);
         let mut report_at = started + PROGRESS_INTERVAL;
         for (scenario, checked) in results {
-            played.take(scenario, checked);
-            over.store(played.failure.is_some(), Ordering::Relaxed);
+            summary.record(scenario, checked);
+            has_failed.store(summary.failure.is_some(), Ordering::Relaxed);
             if stderr().is_terminal() && Instant::now() >= report_at {
-                eprintln!("{} seeds …", played.seeds);
+                eprintln!("{} seeds …", summary.seeds);
                 report_at = Instant::now() + PROGRESS_INTERVAL;
             }
         }
     });
-    played.took = started.elapsed();
-    played
+    summary.took = started.elapsed();
+    summary
 }
 
-impl Played {
-    fn take(&mut self, scenario: ExtendedScenario, checked: Checked) {
+impl SeedResults {
+    fn record(&mut self, scenario: ExtendedScenario, checked: Checked) {
         self.seeds += 1;
         self.settled += u64::from(checked.settled);
         let Some(violation) = checked.violation else { return };

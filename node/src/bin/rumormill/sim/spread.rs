@@ -17,7 +17,7 @@ const PPM: f64 = 1_000_000.0;
 pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
     let (config, topology) = (config(&args), topology(&args));
     let mut results = Vec::new();
-    in_order(&config, &topology, |result| {
+    run_in_order(&config, &topology, |result| {
         let result = result.map_err(Exit::usage)?;
         if results.is_empty() && !args.json {
             print(&heading())?;
@@ -54,7 +54,7 @@ fn topology(args: &SpreadArgs) -> Vec<Act> {
 }
 
 /// Runs all seeds in parallel and passes the results to `each` in seed order.
-fn in_order(
+fn run_in_order(
     config: &SpreadConfig,
     topology: &[Act],
     mut each: impl FnMut(Result<SpreadResult, ScenarioError>) -> anyhow::Result<()>,
