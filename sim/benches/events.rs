@@ -19,7 +19,8 @@ fn start(nodes: u32) -> Sim {
 
 /// Runs one iteration and returns the number of events handled.
 fn play(mut sim: Sim) -> u64 {
-    let (before, begun) = (sim.totals().events, sim.now());
+    let before = sim.totals().events;
+    let begun = sim.now();
     let nodes = sim.nodes();
     for turn in 0..SPAN.as_millis() as u32 / 100 {
         sim.run_until(begun + Duration::from_millis(100) * u64::from(turn), u32::MAX);

@@ -36,7 +36,9 @@ fn main() -> ExitCode {
     };
     let directory = directories.first();
     let started = Instant::now();
-    let (mut failed, mut settled, mut events) = (0, 0, 0);
+    let mut failed = 0;
+    let mut settled = 0;
+    let mut events = 0;
     for seed in first..end {
         if seed > first && (seed - first).is_multiple_of(progress_interval) {
             println!("{} seeds, {failed} failed, {:?}", seed - first, started.elapsed());

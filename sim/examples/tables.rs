@@ -42,7 +42,8 @@ fn measure(chosen: &[Table]) -> String {
     let mut work: Vec<(usize, usize)> =
         (0..chosen.len()).flat_map(|at| (0..chosen[at].rows.len()).map(move |row| (at, row))).collect();
     work.reverse();
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let next = AtomicUsize::new(0);
+    let done = Mutex::new(Vec::new());
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         for _ in 0..threads {

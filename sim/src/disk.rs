@@ -82,7 +82,8 @@ impl Journal {
     /// Creates an empty journal for a node that has just started with the data in `found`.
     pub(crate) fn new(seed: u64, found: Found, now: Instant) -> Self {
         let Found { store: initial_store, contacts, image, .. } = found;
-        let (power_failed, is_torn) = (false, false);
+        let power_failed = false;
+        let is_torn = false;
         Self {
             seed,
             image,
@@ -133,7 +134,8 @@ impl Journal {
 
     /// Appends a commit if the engine's store or its saved peer addresses have changed since the last one.
     pub(crate) fn commit(&mut self, engine: &mut Engine<Store>) {
-        let (changes, contacts) = (engine.save(), engine.contacts());
+        let changes = engine.save();
+        let contacts = engine.contacts();
         let saved = self.commits.last().map_or(&self.contacts, |commit| &commit.contacts);
         if !changes.is_empty() || contacts != *saved {
             self.commits.push(Arc::new(Commit { changes, contacts }));

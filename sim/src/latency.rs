@@ -69,11 +69,13 @@ impl Latency {
         let micros = match self {
             Self::Fixed(span) => span.as_micros(),
             Self::Uniform { min_us, max_us } => {
-                let (min, max) = (min_us.as_micros(), max_us.as_micros());
+                let min = min_us.as_micros();
+                let max = max_us.as_micros();
                 min + rng.below(max.saturating_sub(min) + 1)
             }
             Self::LongTail { median_us, p99_us } => {
-                let (median, p99) = (median_us.as_micros(), p99_us.as_micros());
+                let median = median_us.as_micros();
+                let p99 = p99_us.as_micros();
                 let draw = rng.below(STEPS);
                 if draw < STEPS / 2 {
                     median * interpolate(&BELOW_MEDIAN, draw) / 1_000
@@ -141,9 +143,11 @@ mod tests {
 
     #[test]
     fn long_tail_matches_the_configured_median_and_p99() {
-        let (median_us, p99_us) = (Duration::from_millis(10), Duration::from_millis(80));
+        let median_us = Duration::from_millis(10);
+        let p99_us = Duration::from_millis(80);
         let draws = sorted_draws(Latency::LongTail { median_us, p99_us });
-        let (median, p99) = (draws[10_000], draws[19_800]);
+        let median = draws[10_000];
+        let p99 = draws[19_800];
         assert!((9_500..=10_500).contains(&median), "{median}");
         assert!((72_000..=90_000).contains(&p99), "{p99}");
         assert!(draws[0] >= 1_090, "{}", draws[0]);
@@ -152,7 +156,8 @@ mod tests {
 
     #[test]
     fn uniform_latency_covers_exactly_its_range() {
-        let (min_us, max_us) = (Duration::from_micros(10), Duration::from_micros(19));
+        let min_us = Duration::from_micros(10);
+        let max_us = Duration::from_micros(19);
         let draws = sorted_draws(Latency::Uniform { min_us, max_us });
         assert_eq!((draws[0], draws[19_999]), (10, 19));
     }

@@ -91,7 +91,8 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         let Some(violation) = found.filter(|found| found.property == self.violation.property) else {
             return false;
         };
-        (self.best, self.violation) = (candidate, violation);
+        self.best = candidate;
+        self.violation = violation;
         true
     }
 
@@ -155,11 +156,15 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
             |tuning, defaults| tuning.mode = defaults.mode,
             |tuning, defaults| tuning.fanout = defaults.fanout,
             |tuning, defaults| tuning.jitter_percent = defaults.jitter_percent,
-            |tuning, defaults| (tuning.arity, tuning.cycles) = (defaults.arity, defaults.cycles),
+            |tuning, defaults| {
+                tuning.arity = defaults.arity;
+                tuning.cycles = defaults.cycles;
+            },
             |tuning, defaults| tuning.links_max = defaults.links_max,
             |tuning, defaults| tuning.link_idle_us = defaults.link_idle_us,
             |tuning, defaults| {
-                (tuning.interval_us, tuning.probe_us) = (defaults.interval_us, defaults.probe_us);
+                tuning.interval_us = defaults.interval_us;
+                tuning.probe_us = defaults.probe_us;
                 tuning.forget_us = defaults.forget_us;
             },
             |tuning, defaults| {
@@ -259,7 +264,8 @@ mod tests {
             assert_eq!((scenario.acts.len(), scenario.nodes), (2, 2), "seed {seed}: {scenario:?}");
             assert_eq!(scenario.network, Network::default());
             assert_eq!(scenario.tuning, Tuning::default());
-            assert!(find(&scenario) == Some(violation) && runs <= RUNS_MAX);
+            assert!(find(&scenario) == Some(violation));
+            assert!(runs <= RUNS_MAX);
             shrunk += 1;
         }
         assert!(shrunk > 10, "{shrunk}");

@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn full_ring_reports_dropped_records_and_still_hashes_them() {
-        let (mut small, mut large) = (Tracer::default(), Tracer::default());
+        let mut small = Tracer::default();
+        let mut large = Tracer::default();
         small.keep(3);
         for at in 0..10 {
             for tracer in [&mut small, &mut large] {

@@ -65,10 +65,12 @@ impl Watch {
         let writer = engine.state().writer().clone();
         let sequence = engine.state().sequence();
         let place = engine.state().place(&writer, sequence).cloned();
-        let (mut learned, mut has_write) = (vec![None; nodes as usize], vec![false; nodes as usize]);
+        let mut learned = vec![None; nodes as usize];
+        let mut has_write = vec![false; nodes as usize];
         learned[node as usize] = Some(Learned { at: now, hops: 0, from: node, by: None });
         has_write[node as usize] = true;
-        let (key, replaced_deliveries) = (key.into(), Vec::new());
+        let key = key.into();
+        let replaced_deliveries = Vec::new();
         Self {
             number,
             node,

@@ -13,7 +13,8 @@ use rumormill_sim::{check_on, swarm};
 
 /// Replays a node's commits on a simulated disk up to the point of failure, and reopens the disk.
 fn recover_from_disk(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let (mut rng, medium) = (Rng::new(journal.seed), FaultyDisk::new(journal.seed));
+    let mut rng = Rng::new(journal.seed);
+    let medium = FaultyDisk::new(journal.seed);
     medium.restore(journal.image.to_vec());
     let open = || Disk::open(medium.clone(), "sim", writer.clone(), limits).expect("open the disk");
     let mut disk = open().disk;

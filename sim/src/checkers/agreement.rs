@@ -54,6 +54,7 @@ pub fn first_difference(sim: &Sim, keys: impl Fn(&str) -> bool) -> Option<String
         let entry = from.iter().find(|entry| !of.contains(entry));
         entry.map_or("nothing else".into(), |(key, value)| format!("'{key}' as {value}"))
     };
-    let (here, there) = (missing(&expected, &found), missing(&found, &expected));
+    let here = missing(&expected, &found);
+    let there = missing(&found, &expected);
     Some(format!("{first} reads {here}, {other} reads {there}"))
 }

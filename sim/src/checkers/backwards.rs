@@ -26,7 +26,8 @@ impl Checker for Backwards {
                 find_regression(last, members, !view.fault_history.is_faultless())
                     .map_or(Ok(()), |what| Err(format!("{} {what}", node.id)))?;
             }
-            (*generation, *last) = (node.generation, members.clone());
+            *generation = node.generation;
+            *last = members.clone();
         }
         Ok(())
     }

@@ -53,10 +53,12 @@ mod tests {
 
     #[test]
     fn bit_set_supports_insert_union_and_difference() {
-        let (mut small, mut large) = (BitSet::default(), BitSet::default());
+        let mut small = BitSet::default();
+        let mut large = BitSet::default();
         for at in [0, 63, 64, 200] {
             large.insert(at);
-            assert!(large.contains(at) && !large.contains(at + 1));
+            assert!(large.contains(at));
+            assert!(!large.contains(at + 1));
         }
         small.insert(0);
         assert_eq!(large.first_not_in(&small), Some(63));
@@ -65,6 +67,7 @@ mod tests {
         assert_eq!(small, large);
         small.insert(70);
         small.remove_all(&large);
-        assert!(small.contains(70) && !small.contains(63));
+        assert!(small.contains(70));
+        assert!(!small.contains(63));
     }
 }

@@ -101,7 +101,8 @@ impl Checker for Broadcast {
     }
 
     fn on_act(&mut self, act: &Act, view: &View<'_>) {
-        let (sim, now) = (view.sim, view.sim.now());
+        let sim = view.sim;
+        let now = view.sim.now();
         self.hops.clear();
         if let Some((node, _)) = act.write_target() {
             let writer = sim.node(node);
@@ -119,7 +120,8 @@ impl Checker for Broadcast {
         match act {
             Act::Pause { .. } => {}
             Act::Zones { sizes, latency } => {
-                (self.has_zones, self.latency) = (true, self.latency.max(latency.longest()));
+                self.has_zones = true;
+                self.latency = self.latency.max(latency.longest());
                 // The gateways of a small zone cannot accept links from all members of a much larger one.
                 let rest = self.nodes.saturating_sub(sizes.iter().sum());
                 let sizes = || sizes.iter().copied().chain([rest]).filter(|size| *size > 0);

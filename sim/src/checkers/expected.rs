@@ -128,7 +128,8 @@ impl<'a> KeyWrites<'a> {
             }
             (Some((found, author)), Some((_, dot, value, _))) => (found != *value || *author != dot.writer)
                 .then(|| {
-                    let (is, should) = (&author.node, &dot.writer.node);
+                    let is = &author.node;
+                    let should = &dot.writer.node;
                     Mismatch::Lost(format!("is {found:?} from {is}, expected {value:?} from {should}"))
                 }),
         }

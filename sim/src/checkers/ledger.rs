@@ -185,7 +185,9 @@ impl Ledger {
         } else if version == holder.version {
             return Ok(());
         } else if version.writes < holder.version.writes {
-            let (node, before, now) = (sim.node(node).id, holder.version.writes, version.writes);
+            let node = sim.node(node).id;
+            let before = holder.version.writes;
+            let now = version.writes;
             return Err(format!("the contiguous writes seen by {node} dropped from {before} to {now}"));
         }
         holder.version = version;
@@ -214,7 +216,8 @@ impl Ledger {
             Effect::Added => format!("add{element} to"),
             Effect::Counted(by) => format!("increment by {by} of"),
         };
-        let (node, at) = (sim.node(op.node).id, op.at.since(Instant::ZERO));
+        let node = sim.node(op.node).id;
+        let at = op.at.since(Instant::ZERO);
         format!(
             "the {effect} the {} '{key}' on {node} at {at} (sequence number {})",
             op.place.kind(),

@@ -191,7 +191,8 @@ impl Limit {
             LimiterConfig::Window { tokens, period_us, .. } => {
                 let window = at.since(since).as_micros() / period_us.as_micros().max(1);
                 if window != sent.window {
-                    (sent.window, sent.used_allowance) = (window, 0);
+                    sent.window = window;
+                    sent.used_allowance = 0;
                 }
                 sent.used_allowance += 1;
                 self.most_in_window = self.most_in_window.max(sent.used_allowance);

@@ -357,7 +357,8 @@ impl Run {
     /// Compares each store that may have changed with the reference model.
     fn compare(&mut self) -> Vec<(u32, Key, Mismatch)> {
         let mut mismatches = Vec::new();
-        let (now, expiry_tolerance) = (self.sim.now(), self.fault_history.expiry_error_max(self.sim.nodes()));
+        let now = self.sim.now();
+        let expiry_tolerance = self.fault_history.expiry_error_max(self.sim.nodes());
         // After a node restarts with its data, expired values may stay readable for a while, on that node and
         // on peers that it syncs with. The node does not expire them until a peer has confirmed their expiry
         // times, because its own clock may be wrong. Expiry is not checked during this period.

@@ -63,7 +63,8 @@ impl Checker for Survived {
     }
 
     fn on_act(&mut self, act: &Act, view: &View<'_>) {
-        let (Act::Leave { node }, sim) = (act, view.sim) else { return };
+        let Act::Leave { node } = act else { return };
+        let sim = view.sim;
         self.last_gone_at = sim.now();
         let mut handoff_targets = self.ready(sim);
         let knows =

@@ -62,7 +62,8 @@ impl Connections {
     ) -> Option<Sent> {
         let end = 1 - from_end;
         let ends = self.links.get(&link)?.ends;
-        let (from, to) = (ends[usize::from(from_end)].node, ends[usize::from(end)].node);
+        let from = ends[usize::from(from_end)].node;
+        let to = ends[usize::from(end)].node;
         let read_delay = self.paths.read_delay(to).map(|by| by.draw(&mut self.latency_rng));
         let travel = self.latency(from, to) + read_delay.unwrap_or_default();
         let is_gossip = tag.kind != MessageKind::Hello;

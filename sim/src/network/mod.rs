@@ -175,7 +175,8 @@ impl Connections {
         let Some(connection) = self.links.get_mut(&link) else { return };
         match accepted {
             Some(id) => {
-                (connection.ends[1].id, connection.ends[1].open) = (id, true);
+                connection.ends[1].id = id;
+                connection.ends[1].open = true;
                 connection.last_arrival[0] = back;
                 queue.push(back, Scheduled::Accepted { link });
             }
@@ -239,7 +240,8 @@ impl Connections {
         queue: &mut Queue,
     ) -> Option<(End, Option<Refusal>)> {
         let connection = self.links.get(&link)?;
-        let (notified, other) = (connection.ends[usize::from(end)], connection.ends[usize::from(1 - end)]);
+        let notified = connection.ends[usize::from(end)];
+        let other = connection.ends[usize::from(1 - end)];
         if !notified.open {
             return None;
         }
@@ -284,7 +286,8 @@ impl Connections {
         let paths = &self.paths;
         let mut will_break = Vec::new();
         for flight in self.flights.values_mut().filter(|flight| flight.lost.is_none()) {
-            let (there, back) = (paths.is_cut(flight.from, flight.to), paths.is_cut(flight.to, flight.from));
+            let there = paths.is_cut(flight.from, flight.to);
+            let back = paths.is_cut(flight.to, flight.from);
             if there {
                 flight.lost = Some(Fate::Cut);
             }

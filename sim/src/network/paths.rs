@@ -98,7 +98,8 @@ impl Paths {
     }
 
     pub(crate) fn set_zones(&mut self, sizes: &[u32], latency: Latency) {
-        (self.zones, self.between_zones) = (sizes.to_vec(), Some(latency));
+        self.zones = sizes.to_vec();
+        self.between_zones = Some(latency);
     }
 
     pub(crate) fn set_distances(&mut self, min: Duration, max: Duration) {

@@ -91,7 +91,8 @@ impl Sim {
                 if host.engine.is_some() {
                     return Err(ActError::Up(*node));
                 }
-                (host.disk, host.is_from_backup) = (host.backup.clone(), true);
+                host.disk = host.backup.clone();
+                host.is_from_backup = true;
                 Ok(())
             }
             Act::Leave { node } => {
@@ -228,7 +229,8 @@ impl Sim {
 
     /// Recovers a node's store from its disk, under a new writer identity.
     fn open_disk(&mut self, node: u32, saved_disk: Option<Disk>) -> Store {
-        let (limits, storage) = (self.scenario.limits, self.storage);
+        let limits = self.scenario.limits;
+        let storage = self.storage;
         let host = &mut self.hosts[node];
         let writer = Writer { node: host.id.clone(), generation: host.generation };
         host.committed_store = None;

@@ -76,7 +76,7 @@ impl Sim {
     pub(super) fn start_flapping(&mut self, act: &Act) {
         match act {
             Act::Flap { a, b, up_us, down_us, until_us } => {
-                let (a, b) = (*a.min(b), *a.max(b));
+                let (a, b) = if a < b { (*a, *b) } else { (*b, *a) };
                 self.add_schedule(FlapTarget::Link(a, b), (*up_us, *down_us), false, *until_us);
             }
             Act::Churn { nodes, up_us, down_us, data, until_us } => {
@@ -126,7 +126,9 @@ impl Sim {
 
     pub(super) fn toggle(&mut self, number: u32) {
         let Some(plan) = self.flap_schedules.flap_schedules.get(&number) else { return };
-        let (target, data, is_down) = (plan.target, plan.data, plan.is_down);
+        let target = plan.target;
+        let data = plan.data;
+        let is_down = plan.is_down;
         let is_down = match (target, is_down) {
             (FlapTarget::Link(a, b), false) => {
                 self.cut(&Act::CutLink { a, b });

@@ -36,7 +36,9 @@ impl Sim {
                 self.accept(node, link);
             }
             QueuedInput::Frame(flight, link) => {
-                let (at, end, bytes) = (flight.link, flight.end, flight.frame.len());
+                let at = flight.link;
+                let end = flight.end;
+                let bytes = flight.frame.len();
                 self.connections.read(at, end, bytes, self.now, &mut self.queue);
                 self.receive(flight, link);
             }

@@ -96,7 +96,8 @@ impl Sim {
         if self.steps.len() >= self.steps_max as usize {
             self.steps.remove(0);
         }
-        let (informed, up) = (self.informed(), self.up());
+        let informed = self.informed();
+        let up = self.up();
         self.steps.push(Step { at: self.now, informed, up, totals: self.totals });
     }
 }

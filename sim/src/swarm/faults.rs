@@ -112,7 +112,8 @@ fn add_node_fault(plan: &mut ScenarioDraft, picker: &mut Picker, fault: Fault, a
         // A rolling restart of nodes without disks. Each node leaves at the earliest time at which the
         // previous one can be ready.
         Fault::Rolling => {
-            let (handoff, ready) = (Duration::from_millis(1_000), Duration::from_millis(2_500));
+            let handoff = Duration::from_millis(1_000);
+            let ready = Duration::from_millis(2_500);
             let left = plan.faults_until.as_micros().saturating_sub(at.as_micros());
             let most = (left / ready.as_micros()).min(u64::from(plan.nodes)) as u32;
             for (nth, node) in (0..most).enumerate() {
@@ -148,7 +149,8 @@ fn add_node_fault(plan: &mut ScenarioDraft, picker: &mut Picker, fault: Fault, a
         Fault::Churn => {
             let nodes = picker.between_u32(1, plan.nodes);
             let nodes = picker.sample(plan.nodes, nodes);
-            let (up_us, down_us) = (phase_length(plan, picker), phase_length(plan, picker));
+            let up_us = phase_length(plan, picker);
+            let down_us = phase_length(plan, picker);
             plan.act(at, Act::Churn { nodes, up_us, down_us, data: picker.chance(50), until_us: ends });
         }
         Fault::Network => {
@@ -176,7 +178,8 @@ fn add_path_fault(plan: &mut ScenarioDraft, picker: &mut Picker, fault: Fault, a
             return plan.act(ends, Act::DelayLink { a, b, latency: None });
         }
         Fault::Flap => {
-            let (up_us, down_us) = (phase_length(plan, picker), phase_length(plan, picker));
+            let up_us = phase_length(plan, picker);
+            let down_us = phase_length(plan, picker);
             return plan.act(at, Act::Flap { a, b, up_us, down_us, until_us: ends });
         }
         _ => {

@@ -85,7 +85,8 @@ pub fn cut_scenario(seed: u64) -> Scenario {
     let mut picker = Picker::new("cut", seed);
     let nodes = picker.between_u32(6, 50);
     let count = picker.between_u32(1, nodes / 2);
-    let (at, lasts) = (Duration::from_secs(5), Duration::from_millis(picker.between(5_000, 200_000)));
+    let at = Duration::from_secs(5);
+    let lasts = Duration::from_millis(picker.between(5_000, 200_000));
     let group = picker.sample(nodes, count);
     let acts = [(at, Act::Partition { groups: vec![group] }), (at + lasts, Act::Heal)];
     Scenario {

@@ -80,7 +80,8 @@ fn is_synced(sim: &Sim, node: u32) -> bool {
 }
 
 pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
-    let (nodes, keys) = (picker.between_u32(2, 4), picker.between(20, 80));
+    let nodes = picker.between_u32(2, 4);
+    let keys = picker.between(20, 80);
     let strategy = picker.pick(&[Strategy::Hybrid, Strategy::Hybrid, Strategy::Random, Strategy::Plumtree]);
     let network = Network {
         latency: Latency::Fixed(Duration::from_millis(picker.between(1, 60))),

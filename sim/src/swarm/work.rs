@@ -35,7 +35,8 @@ pub(super) fn many_writes(plan: &mut ScenarioDraft, picker: &mut Picker) {
     for value in 0..writes {
         // Write each key once, and then choose keys at random.
         let nth = if value < keys { value } else { picker.between(0, keys - 1) };
-        let (node, key) = (picker.between_u32(0, writers - 1), format!("many/{nth:04}"));
+        let node = picker.between_u32(0, writers - 1);
+        let key = format!("many/{nth:04}");
         let at = Duration::from_micros(value * until / writes);
         let is_delete = value >= keys && picker.chance(20);
         let write = || Act::Set { node, key: key.clone(), value: value.into() };

@@ -30,7 +30,8 @@ pub fn run(nodes: u32, strategy: Strategy, span: Duration, seed: u64) -> Idle {
         sim.apply(write).expect("all nodes are running and the value is valid");
     }
     sim.run_until(sim.now() + Duration::from_secs(60), u32::MAX);
-    let (before, greeted) = (sim.totals(), sim.sent_of_kind(MessageKind::Hello).bytes);
+    let before = sim.totals();
+    let greeted = sim.sent_of_kind(MessageKind::Hello).bytes;
     sim.run_until(sim.now() + span, u32::MAX);
     let per = f64::from(nodes) * span.as_micros() as f64 / 1e6;
     Idle {

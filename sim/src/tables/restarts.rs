@@ -48,7 +48,8 @@ fn run(nodes: u32, change: MembershipChange) -> Cost {
             sim.apply(Act::Crash { node: *node }).expect("the node is running");
         }),
         MembershipChange::Churn => {
-            let (up_us, down_us) = (Duration::from_secs(10), Duration::from_secs(2));
+            let up_us = Duration::from_secs(10);
+            let down_us = Duration::from_secs(2);
             let until_us = sim.now().since(rumormill_core::Instant::ZERO) + Duration::from_secs(60);
             let churn = Act::Churn { nodes: restarted_nodes.clone(), up_us, down_us, data: true, until_us };
             sim.apply(churn).expect("the nodes exist");
@@ -79,7 +80,8 @@ fn run(nodes: u32, change: MembershipChange) -> Cost {
         }
     }
     let after = sim.sent_of_kind(MessageKind::Members);
-    (cost.records, cost.record_bytes) = (after.messages - before.messages, after.bytes - before.bytes);
+    cost.records = after.messages - before.messages;
+    cost.record_bytes = after.bytes - before.bytes;
     cost
 }
 

@@ -21,7 +21,8 @@ fn increments_count_once_despite_duplication_reordering_and_loss() {
             within(&mut sim, 60_000, "converged", Sim::is_converged);
             let totals = sim.totals();
             let tenth = totals.messages / 10;
-            assert!(totals.duplicated > tenth && totals.lost > tenth / 2, "seed {seed}: {totals:?}");
+            assert!(totals.duplicated > tenth, "seed {seed}: {totals:?}");
+            assert!(totals.lost > tenth / 2, "seed {seed}: {totals:?}");
             assert!(
                 engines(&sim).all(|engine| engine.stats().closed(CloseCode::Malformed) == 0),
                 "no link may be closed as malformed"
@@ -37,7 +38,9 @@ fn one_way_cut_breaks_the_link_and_writes_take_other_paths() {
     let mut sim = start(Scenario { nodes: 5, ..Scenario::default() });
     run_for(&mut sim, 2_000);
     apply(&mut sim, Act::CutOneWay { from: 0, to: 1 });
-    assert!(sim.is_cut(0, 1) && sim.is_cut(1, 0) && !sim.is_cut(0, 2));
+    assert!(sim.is_cut(0, 1));
+    assert!(sim.is_cut(1, 0));
+    assert!(!sim.is_cut(0, 2));
     for (turn, node) in [0, 1, 2, 1, 0].into_iter().enumerate() {
         set(&mut sim, node, "color", turn);
         within(&mut sim, 5_000, "informed", |sim| sim.informed() == 5);
@@ -94,7 +97,8 @@ fn frames_are_sent_sequentially_at_the_link_bandwidth() {
     arrivals.extend(frames.map(|frame| (frame.arrives_at, u64::from(frame.bytes))));
     assert!(arrivals.len() >= 5, "{arrivals:?}");
     for pair in arrivals.windows(2) {
-        let (gap, bytes) = (pair[1].0.since(pair[0].0).as_micros(), pair[1].1);
+        let gap = pair[1].0.since(pair[0].0).as_micros();
+        let bytes = pair[1].1;
         assert_eq!(gap, bytes * 1_000_000 / bandwidth, "{arrivals:?}");
     }
     within(&mut sim, 2_000, "converged", Sim::is_converged);
@@ -106,7 +110,8 @@ fn flapping_link_stays_up_after_its_end_time() {
     let acts = vec![Timed { at_us: Duration::from_secs(1), act: flap }];
     let mut sim = start(Scenario { nodes: 4, acts, ..Scenario::default() });
     sim.keep_trace(u32::MAX);
-    let (mut turns, mut was_cut) = (0, false);
+    let mut turns = 0;
+    let mut was_cut = false;
     while sim.now() < at(20_000) {
         increment(&mut sim, 0);
         run_for(&mut sim, 100);

@@ -13,7 +13,8 @@ fn hash(scenario: Scenario) -> u64 {
 #[test]
 fn seed_determines_the_trace_hash() {
     for scenario in named() {
-        let (once, again) = (hash(scenario.clone()), hash(scenario.clone()));
+        let once = hash(scenario.clone());
+        let again = hash(scenario.clone());
         assert_eq!(once, again, "{}", scenario.name);
         let other = Scenario { seed: scenario.seed + 1, ..scenario };
         assert_ne!(once, hash(other.clone()), "{}", other.name);

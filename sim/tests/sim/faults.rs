@@ -68,7 +68,8 @@ fn run_with_every_fault_replays_exactly() {
     assert_eq!(again.acts_refused(), []);
     assert_eq!(again.totals(), sim.totals());
     assert_eq!(again.trace_hash(), sim.trace_hash());
-    assert!(sim.is_converged() && all_alive(&sim));
+    assert!(sim.is_converged());
+    assert!(all_alive(&sim));
     for node in sim.iter() {
         let services: Vec<_> = node.engine.expect("all are up").services().collect();
         let [(_, web)] = services.as_slice() else { panic!("{} sees {services:?}", node.id) };

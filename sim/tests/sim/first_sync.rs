@@ -28,7 +28,8 @@ fn rolling_restarts_over_slow_links_restart_every_node_and_keep_every_key() {
         let checked = check_until_settled(&scenario).expect("a valid scenario");
         assert_eq!((checked.violation, checked.settled), (None, true), "{}", scenario.name);
 
-        let (mut sim, mut syncing_s) = (start(scenario.clone()), 0);
+        let mut sim = start(scenario.clone());
+        let mut syncing_s = 0;
         while sim.now().since(Instant::ZERO) < scenario.acts.last().expect("there are actions").at_us {
             sim.run_until(sim.now() + Duration::from_secs(1), u32::MAX);
             let mut engines = sim.iter().filter_map(|node| node.engine);

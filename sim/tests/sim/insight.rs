@@ -32,7 +32,8 @@ fn delivery_path_lists_every_hop_from_the_writer() {
             let learned = watch.learned(node).expect("all are informed");
             assert_eq!((path[0].0, path.len() as u32), (4, learned.hops + 1), "{strategy} {node}");
             for pair in path.windows(2) {
-                assert!(pair[1].1.from == pair[0].0 && pair[0].1.at < pair[1].1.at);
+                assert!(pair[1].1.from == pair[0].0);
+                assert!(pair[0].1.at < pair[1].1.at);
                 assert!(pair[1].1.by.is_some_and(|(kind, _)| kind.is_payload()));
             }
         }
@@ -50,7 +51,8 @@ fn only_the_configured_number_of_writes_is_tracked() {
     assert_eq!(keys, ["b", "c"]);
     within(&mut sim, 2_000, "informed", |sim| sim.watches().all(|watch| watch.informed() == 10));
     apply(&mut sim, Act::Crash { node: 7 });
-    assert!(sim.watches().all(|watch| watch.informed() == 9 && watch.path(7).is_empty()));
+    assert!(sim.watches().all(|watch| watch.informed() == 9));
+    assert!(sim.watches().all(|watch| watch.path(7).is_empty()));
 }
 
 #[test]
@@ -78,7 +80,8 @@ fn only_the_configured_number_of_landed_frames_is_retained() {
     run_for(&mut sim, 2_000);
     assert_eq!(sim.landed().count(), 4);
     sim.keep_landed(2);
-    assert!(sim.landed().count() == 2 && sim.landed().all(|flight| !sent.contains(&flight.id)));
+    assert!(sim.landed().count() == 2);
+    assert!(sim.landed().all(|flight| !sent.contains(&flight.id)));
 }
 
 #[test]
@@ -123,7 +126,8 @@ fn each_delivery_of_a_write_is_recorded_with_traffic_totals() {
     within(&mut sim, 5_000, "informed", |sim| sim.informed() == 20);
     let steps = sim.take_steps();
     assert_eq!(steps.iter().map(|step| step.informed).collect::<Vec<_>>(), (2..=20).collect::<Vec<_>>());
-    assert!(steps.iter().all(|step| step.up == 20) && steps.is_sorted_by_key(|step| step.at));
+    assert!(steps.iter().all(|step| step.up == 20));
+    assert!(steps.is_sorted_by_key(|step| step.at));
     let learned = sim.latest().expect("there was a write").iter().flatten().map(|learned| learned.at);
     assert_eq!(steps.last().map(|step| step.at), learned.max());
     let last = steps.last().expect("there are steps").totals;
@@ -146,7 +150,8 @@ fn pending_probes_and_suspicion_deadlines_are_reported() {
     // An engine reports times on its node's local clock, so compare them with that clock instead of the
     // simulated time.
     let clock = |sim: &Sim| sim.node(asker).clock;
-    assert!(awaited.since <= clock(&sim) && awaited.since < awaited.suspected_at);
+    assert!(awaited.since <= clock(&sim));
+    assert!(awaited.since < awaited.suspected_at);
     within(&mut sim, 20_000, "suspected", |sim| engine(sim, asker).suspicions().next().is_some());
     let doubt = engine(&sim, asker).suspicions().next().expect("the node is suspected");
     assert_eq!(*doubt.id, gone);
@@ -169,5 +174,7 @@ fn throttled_sends_are_reported_as_backlog() {
     let debts: Vec<Backlog> = children.iter().filter_map(|child| engine(&sim, 0).backlog(child)).collect();
     let now = sim.now();
     assert!(!debts.is_empty());
-    assert!(debts.iter().all(|debt| debt.payload && debt.denied && debt.token_at.is_some_and(|at| at > now)));
+    assert!(debts.iter().all(|debt| debt.payload));
+    assert!(debts.iter().all(|debt| debt.denied));
+    assert!(debts.iter().all(|debt| debt.token_at.is_some_and(|at| at > now)));
 }

@@ -13,7 +13,8 @@ fn simultaneous_dials_leave_one_link_and_lose_no_frames() {
     apply(&mut sim, Act::Network(Network { latency, ..Network::default() }));
     sim.keep_trace(u32::MAX);
     run_for(&mut sim, 200);
-    assert!(engines(&sim).all(|engine| engine.stats().dials == 1 && engine.link_count() == 2));
+    assert!(engines(&sim).all(|engine| engine.stats().dials == 1));
+    assert!(engines(&sim).all(|engine| engine.link_count() == 2));
     for turn in 0..200 {
         for node in 0..2 {
             apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
@@ -156,5 +157,6 @@ fn pairwise_latencies_are_constant() {
         set(&mut sim, 7, "color", value);
         took.push(within(&mut sim, 500, "informed", |sim| sim.informed() == 30));
     }
-    assert!(took[0] == took[1] && took[0] > ms(100), "{took:?}");
+    assert!(took[0] == took[1], "{took:?}");
+    assert!(took[0] > ms(100), "{took:?}");
 }

@@ -24,7 +24,8 @@ fn member_lists_converge_after_a_join_storm() {
 /// has to learn of it through anti-entropy, which takes several rounds.
 #[test]
 fn member_lists_converge_quickly_after_joins_in_waves() {
-    let (nodes, wave) = (300, 50);
+    let nodes = 300;
+    let wave = 50;
     let mut sim = start(Scenario { nodes, start: Start::Join, ..Scenario::default() });
     for node in wave..nodes {
         apply(&mut sim, Act::Crash { node });
@@ -42,12 +43,15 @@ fn member_lists_converge_quickly_after_joins_in_waves() {
 
 #[test]
 fn burst_of_member_updates_is_batched_in_a_large_cluster() {
-    let (nodes, changes) = (600, 200);
+    let nodes = 600;
+    let changes = 200;
     let mut sim = start(Scenario { nodes, ..Scenario::default() });
     run_for(&mut sim, 2_000);
     let before = sim.sent_of_kind(MessageKind::Members).messages;
     for change in 0..changes {
-        let (service, health, reason) = ("web".into(), Health::Up, String::new());
+        let service = "web".into();
+        let health = Health::Up;
+        let reason = String::new();
         apply(&mut sim, Act::Publish { node: change * 3, service, health, reason, ttl_ms: None });
         run_for(&mut sim, u64::from(change % 5 == 0));
     }

@@ -11,7 +11,8 @@ const HEALED_MS: u64 = 2_000;
 fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64) {
     let mut sim = start(scenario);
     run_for(&mut sim, 2_500);
-    let (there, here) = (inside[0], (0..sim.nodes()).find(|node| !inside.contains(node)).expect("two sides"));
+    let there = inside[0];
+    let here = (0..sim.nodes()).find(|node| !inside.contains(node)).expect("two sides");
     apply(&mut sim, Act::Partition { groups: vec![inside] });
     run_for(&mut sim, cut_ms / 2);
     set(&mut sim, there, "there", 1);
@@ -27,7 +28,9 @@ fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64)
     let readings = readings_agree(&sim);
     let of = |key: &str| readings.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
     assert_eq!(of("both"), Some("3"), "counted exactly");
-    assert!(of("there").is_some() && of("here").is_some() && of("color").is_some());
+    assert!(of("there").is_some());
+    assert!(of("here").is_some());
+    assert!(of("color").is_some());
     (sim, took.as_millis())
 }
 
@@ -55,7 +58,8 @@ fn healing_a_partition_withdraws_no_service() {
     for seed in 1..=20 {
         let mut sim = start(Scenario { nodes: 5, seed, ..Scenario::default() });
         for node in 0..5 {
-            let (service, reason) = ("shop".into(), String::new());
+            let service = "shop".into();
+            let reason = String::new();
             apply(&mut sim, Act::Publish { node, service, health: Health::Up, reason, ttl_ms: None });
         }
         run_for(&mut sim, 2_500);
@@ -107,17 +111,23 @@ fn random_gossip_converges_after_a_partition_heals() {
 fn partition_cuts_only_paths_between_groups() {
     let mut sim = start(Scenario { nodes: 6, ..Scenario::default() });
     apply(&mut sim, Act::Partition { groups: vec![vec![0, 1], vec![2]] });
-    assert!(!sim.is_cut(0, 1) && sim.is_cut(0, 2) && sim.is_cut(1, 5) && sim.is_cut(2, 3));
+    assert!(!sim.is_cut(0, 1));
+    assert!(sim.is_cut(0, 2));
+    assert!(sim.is_cut(1, 5));
+    assert!(sim.is_cut(2, 3));
     assert!(!sim.is_cut(3, 5), "unlisted nodes form one group");
     apply(&mut sim, Act::CutLink { a: 5, b: 3 });
-    assert!(sim.is_cut(3, 5) && sim.is_cut(5, 3) && !sim.is_cut(4, 5));
+    assert!(sim.is_cut(3, 5));
+    assert!(sim.is_cut(5, 3));
+    assert!(!sim.is_cut(4, 5));
     apply(&mut sim, Act::Partition { groups: vec![vec![4]] });
     assert!(
         sim.is_cut(4, 0) && !sim.is_cut(0, 2) && sim.is_cut(3, 5),
         "a new partition must keep the cut link"
     );
     apply(&mut sim, Act::Heal);
-    assert!(!sim.has_cuts() && (0..6).all(|a| (0..6).all(|b| !sim.is_cut(a, b))));
+    assert!(!sim.has_cuts());
+    assert!((0..6).all(|a| (0..6).all(|b| !sim.is_cut(a, b))));
 }
 
 #[test]
@@ -127,7 +137,8 @@ fn frames_in_flight_across_a_partition_are_marked_lost() {
     set(&mut sim, 0, "color", "red");
     let under_way: Vec<_> =
         sim.in_flight().filter(|frame| frame.from == 0 && frame.kind.is_payload()).collect();
-    assert!(!under_way.is_empty() && under_way.iter().all(|frame| frame.lost.is_none()));
+    assert!(!under_way.is_empty());
+    assert!(under_way.iter().all(|frame| frame.lost.is_none()));
     apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
     for frame in under_way {
         let now = sim.in_flight().find(|now| now.id == frame.id).expect("a lost frame stays listed");

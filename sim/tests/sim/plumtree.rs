@@ -44,7 +44,8 @@ fn steady_state_delivers_each_write_about_once_per_node() {
         assert_eq!((alone.reached_min, alone.redundancy), (1.0, 0.0), "exactly once: {alone:?}");
         let hybrid = Tuning { strategy: Strategy::Hybrid, ..Tuning::default() };
         let hybrid = steady::run(&SteadyConfig { tuning: hybrid, ..config }).expect("valid");
-        assert!((hybrid.reached_min, hybrid.redundancy) == (1.0, 0.0) && hybrid.hops_max <= 3, "{hybrid:?}");
+        assert!((hybrid.reached_min, hybrid.redundancy) == (1.0, 0.0), "{hybrid:?}");
+        assert!(hybrid.hops_max <= 3, "{hybrid:?}");
     }
 }
 

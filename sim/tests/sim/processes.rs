@@ -37,7 +37,8 @@ fn paused_node_resumes_with_its_data_and_catches_up() {
         run_for(&mut sim, 1_000);
         increment(&mut sim, 5);
         apply(&mut sim, Act::Pause { node: 5 });
-        assert!(sim.node(5).paused && sim.node(5).up);
+        assert!(sim.node(5).paused);
+        assert!(sim.node(5).up);
         assert_eq!(
             sim.apply(Act::Increment { node: 5, key: "n".into(), by: 1 }),
             Err(ActError::Paused(5)),
@@ -111,7 +112,8 @@ fn churn_with_persistent_data_loses_no_writes() {
         };
         let acts = vec![Timed { at_us: Duration::from_secs(1), act: churn }];
         let mut sim = start(Scenario { nodes: 10, seed, acts, ..Scenario::default() });
-        let (mut sum, mut least) = (0, 10);
+        let mut sum = 0;
+        let mut least = 10;
         while sim.now() < at(60_000) {
             for node in 0..10 {
                 let up = sim.node(node).up;

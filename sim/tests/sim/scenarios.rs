@@ -139,7 +139,8 @@ fn scenarios_with_boundary_values_run_to_the_end() {
         sim.apply(Act::Set { node: 0, key: "k".into(), value: 1.into() }).expect("the node is running");
         sim.run_to_end();
         assert_eq!(sim.now(), at(30_000));
-        assert!(sim.informed() >= 1 && sim.up() == sim.nodes());
+        assert!(sim.informed() >= 1);
+        assert!(sim.up() == sim.nodes());
     }
 }
 

@@ -73,8 +73,11 @@ fn push_pull_beats_push_and_pull_and_matches_theory() {
         assert!(results.iter().all(|result| result.informed == 100));
         results.iter().filter_map(|result| result.rounds).sum::<u64>() as f64 / 10.0
     };
-    let (push, pull, both) = (mean(Mode::Push), mean(Mode::Pull), mean(Mode::PushPull));
-    assert!(both < push && both < pull, "push {push}, pull {pull}, push-pull {both}");
+    let push = mean(Mode::Push);
+    let pull = mean(Mode::Pull);
+    let both = mean(Mode::PushPull);
+    assert!(both < push, "push {push}, pull {pull}, push-pull {both}");
+    assert!(both < pull, "push {push}, pull {pull}, push-pull {both}");
     assert!((both - theory::push_pull_rounds(100)).abs() < 2.0, "{both}");
 }
 

@@ -147,7 +147,8 @@ fn every_property_holds_with_thousands_of_keys() {
         let checked =
             check_until_settled(&swarm::large_scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
-        assert!(checked.settled && checked.writes > 500, "seed {seed}: {checked:?}");
+        assert!(checked.settled, "seed {seed}: {checked:?}");
+        assert!(checked.writes > 500, "seed {seed}: {checked:?}");
     }
 }
 
@@ -171,7 +172,8 @@ fn checkers_do_not_affect_the_run() {
         sim.run_to_end();
         let checked = check(&scenario).expect("the scenario is valid");
         assert_eq!(checked.violation, None, "seed {seed}");
-        assert!(checked.settled && checked.writes > 0, "seed {seed}: {checked:?}");
+        assert!(checked.settled, "seed {seed}: {checked:?}");
+        assert!(checked.writes > 0, "seed {seed}: {checked:?}");
         // `check` does not count a rejected action as an event, whereas a plain simulation does. Add the
         // rejected actions before comparing the counts.
         let refused = sim.acts_refused().len() as u64;

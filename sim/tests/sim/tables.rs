@@ -104,7 +104,8 @@ fn ten_simultaneous_joiners_learn_all_members_from_the_seed() {
 fn three_hundred_simultaneous_joiners_need_few_dials_and_little_traffic() {
     let formed = formation::run(300, 1, |_, _| {});
     assert!(formed.took.is_some_and(|took| took < Duration::from_secs(3)), "{formed:?}");
-    assert!(formed.dials < 10.0 && formed.bytes < 28_000.0, "{formed:?}");
+    assert!(formed.dials < 10.0, "{formed:?}");
+    assert!(formed.bytes < 28_000.0, "{formed:?}");
 }
 
 #[test]

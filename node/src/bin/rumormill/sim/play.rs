@@ -36,12 +36,16 @@ pub(crate) fn run_seeds(
 ) -> SeedResults {
     let started = Instant::now();
     let threads = crate::support::threads::cores();
-    let (next, has_failed) = (AtomicU64::new(seeds.first), AtomicBool::new(false));
+    let next = AtomicU64::new(seeds.first);
+    let has_failed = AtomicBool::new(false);
     let (sender, results) = mpsc::sync_channel(threads);
     let mut summary = SeedResults { seeds: 0, settled: 0, took: Duration::ZERO, failure: None };
     thread::scope(|scope| {
         for _ in 0..threads {
-            let (sender, next, has_failed, scenario) = (sender.clone(), &next, &has_failed, &scenario);
+            let sender = sender.clone();
+            let next = &next;
+            let has_failed = &has_failed;
+            let scenario = &scenario;
             scope.spawn(move || {
                 while !has_failed.load(Ordering::Relaxed) && until.is_none_or(|until| Instant::now() < until)
                 {

@@ -15,7 +15,8 @@ use std::thread;
 const PPM: f64 = 1_000_000.0;
 
 pub(crate) fn run(args: SpreadArgs) -> anyhow::Result<()> {
-    let (config, topology) = (config(&args), topology(&args));
+    let config = config(&args);
+    let topology = topology(&args);
     let mut results = Vec::new();
     run_in_order(&config, &topology, |result| {
         let result = result.map_err(Exit::usage)?;
@@ -66,7 +67,8 @@ fn run_in_order(
     let (sender, results) = mpsc::sync_channel(threads);
     thread::scope(|scope| {
         for _ in 0..threads {
-            let (sender, next) = (sender.clone(), &next);
+            let sender = sender.clone();
+            let next = &next;
             scope.spawn(move || {
                 loop {
                     let turn = next.fetch_add(1, Ordering::Relaxed);

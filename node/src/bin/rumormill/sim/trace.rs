@@ -56,19 +56,19 @@ mod tests {
         let scenario =
             Scenario { name: "short".to_owned(), until_us: Duration::from_secs(3), ..Scenario::default() };
         let path = std::env::temp_dir().join(format!("rumormill-trace-{}.jsonl", std::process::id()));
-        let (with, without) = (
-            hash(&scenario.clone().into(), Some(&path)).unwrap(),
-            hash(&scenario.clone().into(), None).unwrap(),
-        );
+        let with = hash(&scenario.clone().into(), Some(&path)).unwrap();
+        let without = hash(&scenario.clone().into(), None).unwrap();
         assert_eq!(with, without);
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::remove_file(&path).unwrap();
         let (header, records) = text.split_once('\n').unwrap();
         let header: TraceHeader = serde_json::from_str(header).unwrap();
-        assert!(header.known && header.of.contains("“short”, 5 nodes"), "{header:?}");
+        assert!(header.known, "{header:?}");
+        assert!(header.of.contains("“short”, 5 nodes"), "{header:?}");
         let records: Vec<TraceRecord> =
             records.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
-        assert!(records.len() > 20 && records.is_sorted_by_key(|record| record.at), "{}", records.len());
+        assert!(records.len() > 20, "{}", records.len());
+        assert!(records.is_sorted_by_key(|record| record.at), "{}", records.len());
     }
 
     #[test]
