@@ -1,6 +1,6 @@
 //! Checks the generated scenarios for a range of seeds on one thread, without building the node crate.
 //!
-//! Usage: `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts] [DIRECTORY]`.
+//! Usage: `cargo run --release -p rumormill-sim --example swarm -- 0..1000 [--large | --cuts | --rollouts] [DIRECTORY]`.
 //!
 //! Prints one line per failure. If a directory is given, each failing scenario is also shrunk and written to
 //! a file that `rumormill sim run` can replay.
@@ -9,7 +9,7 @@ use rumormill_sim::{ExtendedScenario, check_extended_until_settled, shrink, swar
 use std::process::ExitCode;
 use std::time::Instant;
 
-const USAGE: &str = "usage: swarm A..B [--large | --cuts] [DIRECTORY]";
+const USAGE: &str = "usage: swarm A..B [--large | --cuts | --rollouts] [DIRECTORY]";
 
 /// Generates the scenario for a seed.
 type Draw = fn(u64) -> ExtendedScenario;
@@ -27,6 +27,7 @@ fn main() -> ExitCode {
         _ if directories.len() > 1 => None,
         [] => Some((swarm::extended_scenario, 5_000)),
         ["--large"] => Some((|seed| swarm::large_scenario(seed).into(), 50)),
+        ["--rollouts"] => Some((swarm::rollout_scenario, 5_000)),
         ["--cuts"] => Some((|seed| swarm::cut_scenario(seed).into(), 200)),
         _ => None,
     };

@@ -3,6 +3,7 @@
 
 use crate::clock::Clock;
 use crate::disk::Journal;
+use crate::machine::Machine;
 use crate::network::Flight;
 use rumormill_core::engine::Watchdog;
 use rumormill_core::ordered::Map;
@@ -136,6 +137,10 @@ pub(crate) struct Host {
     pub(crate) watchdog: Watchdog,
     /// Number of unreplicated values that the node reported when it last left the cluster.
     pub(crate) left_behind: u64,
+    /// The time on the node's clock when it last started.
+    pub(crate) started_at: Instant,
+    /// The service and its consumers. `None` in a run without rollouts.
+    pub(crate) machine: Option<Box<Machine>>,
 }
 
 impl Host {
@@ -167,6 +172,8 @@ impl Host {
             timer_generation: 0,
             watchdog: Watchdog::default(),
             left_behind: 0,
+            started_at: Instant::ZERO,
+            machine: None,
         }
     }
 

@@ -33,6 +33,7 @@ mod network;
 mod clock;
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub mod disk;
+mod machine;
 mod host;
 mod trace;
 mod watch;
@@ -58,8 +59,10 @@ pub use checkers::{
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use failures::{FailuresConfig, FailuresResult};
 pub use latency::Latency;
+pub use machine::MachineView;
 pub use scenario::{
-    Act, Condition, ExtendedScenario, Network, Scenario, ScenarioError, Start, Timed, TimedCondition,
+    Act, Condition, Defect, ExtendedScenario, Network, RolloutRule, RolloutStep, Scenario, ScenarioError,
+    Start, Symptom, Timed, TimedCondition,
 };
 #[cfg_attr(not(semver_checks), doc(hidden))]
 pub use scenarios::trace_hash_of;

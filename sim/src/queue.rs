@@ -1,6 +1,7 @@
 //! The simulator's event queue. Events are ordered by time. At the same time, scenario actions come after all
 //! other events, and remaining ties are broken by insertion order, so the order is always deterministic.
 
+use crate::machine::Timer;
 use rumormill_core::Instant;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -32,6 +33,8 @@ pub(crate) enum Scheduled {
     Condition { index: u32 },
     /// The shared processor is free for the next node.
     Cpu,
+    /// A timer of a modelled machine fires.
+    Machine { node: u32, timer: Timer },
 }
 
 /// The reason why a link terminated, as reported to the node at one of its ends.

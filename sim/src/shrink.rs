@@ -31,22 +31,33 @@ pub fn shrink(scenario: &Scenario, runs_max: u32) -> Option<Shrunken> {
 /// Like [`shrink`], for a scenario with conditions. Returns the smallest failing scenario and its violation.
 pub fn shrink_extended(scenario: &ExtendedScenario, runs_max: u32) -> Option<(ExtendedScenario, Violation)> {
     let find = |scenario: &ExtendedScenario| check_extended(scenario).ok()?.violation;
-    let property = find(scenario)?.property;
     let mut best = scenario.clone();
     let mut runs_left = runs_max;
-    for index in (0..best.conditions.len()).rev().take(runs_max as usize / 2) {
-        let mut candidate = best.clone();
-        candidate.conditions.remove(index);
-        runs_left -= 1;
-        if find(&candidate).is_some_and(|violation| violation.property == property) {
-            best = candidate;
+    loop {
+        let before = best.clone();
+        // A candidate that lacks a node of a remaining condition is invalid, and is therefore rejected.
+        let find_in_base = |base: &Scenario| {
+            find(&ExtendedScenario { base: base.clone(), conditions: before.conditions.clone() })
+        };
+        let reserved_runs = (best.conditions.len() as u32).min(runs_left / 2);
+        let shrunken = shrink_with(&best.base, runs_left - reserved_runs, find_in_base)?;
+        runs_left = runs_left.saturating_sub(shrunken.runs + reserved_runs);
+        best.base = shrunken.scenario;
+        let mut violation = shrunken.violation;
+        for index in (0..best.conditions.len()).rev().take(reserved_runs as usize) {
+            let mut candidate = best.clone();
+            candidate.conditions.remove(index);
+            if let Some(found) = find(&candidate)
+                && found.is_same_kind(&violation)
+            {
+                best = candidate;
+                violation = found;
+            }
+        }
+        if best.conditions == before.conditions || runs_left == 0 {
+            return Some((best, violation));
         }
     }
-    // A candidate that lacks a node of a remaining condition is invalid, and is therefore rejected.
-    let with_conditions =
-        |base: &Scenario| ExtendedScenario { base: base.clone(), conditions: best.conditions.clone() };
-    let shrunken = shrink_with(&best.base, runs_left, |base| find(&with_conditions(base)))?;
-    Some((with_conditions(&shrunken.scenario), shrunken.violation))
 }
 
 /// Like [`shrink`], but uses `find` to detect violations.
@@ -88,7 +99,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
         }
         self.runs += 1;
         let found = (self.find)(&candidate);
-        let Some(violation) = found.filter(|found| found.property == self.violation.property) else {
+        let Some(violation) = found.filter(|found| found.is_same_kind(&self.violation)) else {
             return false;
         };
         self.best = candidate;

@@ -78,6 +78,8 @@ pub(crate) struct Ledger {
     node_writes: Vec<NodeWrites>,
     /// Keys that have ever had a value with a TTL.
     keys_with_ttl: BTreeSet<Key>,
+    /// Keys whose values the ledger cannot predict, because it does not record the commits of rollouts.
+    rollout_keys: BTreeSet<Key>,
 }
 
 /// The node and key of a write action, and the node's last sequence number before the action is applied.
@@ -99,7 +101,13 @@ impl Ledger {
 
     /// Returns each key with the indices of its writes, in the order in which they were accepted.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (&Key, &[u32])> {
-        self.by_key.iter().map(|(key, writes)| (key, writes.as_slice()))
+        let modelled = self.by_key.iter().filter(|(key, _)| !self.rollout_keys.contains(key));
+        modelled.map(|(key, writes)| (key, writes.as_slice()))
+    }
+
+    /// Omits the key of a rollout from `keys`.
+    pub(crate) fn exclude_from_model(&mut self, key: &Key) {
+        self.rollout_keys.insert(key.clone());
     }
 
     /// Returns the writes that a node's store reports as seen.
@@ -114,7 +122,7 @@ impl Ledger {
 
     /// Returns `true` if the key has ever had a value with a TTL.
     pub(crate) fn expires(&self, key: &Key) -> bool {
-        self.keys_with_ttl.contains(key)
+        self.keys_with_ttl.contains(key) || key.as_str().starts_with("rumormill:rollout:report:")
     }
 
     /// Returns `true` if any write had a TTL.

@@ -25,6 +25,7 @@ mod forgotten;
 mod hashes;
 mod left;
 mod live;
+mod rollouts;
 mod run;
 mod services;
 mod survived;
@@ -33,6 +34,7 @@ mod synced;
 pub use bounds::Bounds;
 pub use run::{Checked, check, check_extended, check_extended_until_settled, check_on, check_until_settled};
 
+use crate::machine::MachineRecord;
 use crate::scenario::Act;
 use crate::sim::Sim;
 use expected::Mismatch;
@@ -76,7 +78,8 @@ pub enum Property {
     Live,
     /// An idle cluster sends only the traffic of its gossip rounds.
     Quiet,
-    /// Service records converge, and the services of stopped members are down.
+    /// Service records converge, and the services of stopped members are down. The guarantees of rollouts are also
+    /// reported as this property: see [`Violation::rollout_guarantee`].
     Services,
     /// A node that leaves gracefully hands off its data or reports it as unreplicated.
     Survived,
@@ -143,8 +146,23 @@ pub struct Violation {
     pub what: String,
 }
 
+impl Violation {
+    /// Returns the number of the violated guarantee of staged rollouts, from 1 to 7.
+    pub fn rollout_guarantee(&self) -> Option<u8> {
+        let (label, _) = self.what.split_once(':')?;
+        label.strip_prefix('G')?.parse().ok()
+    }
+
+    pub(crate) fn is_same_kind(&self, other: &Self) -> bool {
+        self.property == other.property && self.rollout_guarantee() == other.rollout_guarantee()
+    }
+}
+
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.rollout_guarantee().is_some() {
+            return write!(f, "rollout guarantee violated at {}: {}", self.at_us, self.what);
+        }
         write!(f, "property violated at {}: {}: {}", self.at_us, self.property, self.what)
     }
 }
@@ -182,6 +200,11 @@ trait Checker {
 
     /// Called for each trace record, in order.
     fn on_record(&mut self, _record: &TraceRecord) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Called for each event on the modelled machines, in order.
+    fn on_machine_record(&mut self, _record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
         Ok(())
     }
 

@@ -26,6 +26,7 @@ use super::survived::Survived;
 use super::synced::Synced;
 use super::{Checker, Property, View, Violation};
 use crate::disk::{self, Storage};
+use crate::machine::MachineEvent;
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Timed};
 use crate::sim::{Sim, TimerLoop, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
@@ -124,7 +125,8 @@ impl Run {
         let mut fault_history = FaultHistory::new(scenario);
         extended.conditions.iter().for_each(|timed| fault_history.expect_condition(timed));
         let mut checkers = checkers(extended);
-        let storage = scenario.has_power_cuts().then_some(storage);
+        checkers.extend(super::rollouts::checkers(extended));
+        let storage = extended.has_power_cuts().then_some(storage);
         let mut without_acts = extended.clone();
         without_acts.base.acts.clone_from(&clocks);
         let mut sim = Sim::with_storage(without_acts, storage)?;
@@ -313,7 +315,20 @@ impl Run {
         // The simulation has already advanced past the moment at which these nodes stopped. Call `on_stopped`
         // only now, so that the checkers have seen all trace records up to the current time.
         stopped.into_iter().try_for_each(|node| self.on_stopped(node))?;
+        self.take_machine_records()?;
         self.run_hook(&[], |checker, view| checker.on_records_end(view))
+    }
+
+    fn take_machine_records(&mut self) -> Result<(), Violation> {
+        for record in self.sim.take_machine_records() {
+            match &record.event {
+                MachineEvent::Planned { plan, .. } => self.ledger.exclude_from_model(&plan.key),
+                MachineEvent::ProtocolWrote => self.fault_history.wait_for(record.at),
+                _ => {}
+            }
+            self.run_hook(&[], |checker, view| checker.on_machine_record(&record, view))?;
+        }
+        Ok(())
     }
 
     fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {

@@ -24,7 +24,7 @@ pub enum ScenarioError {
         /// The rejected probability, in parts per million.
         ppm: u32,
     },
-    /// A latency is out of range.
+    /// A latency is out of range. Because this enum cannot grow, it also reports an invalid or refused rollout step.
     #[error("{0}")]
     Latency(&'static str),
     /// The gossip settings are invalid.
@@ -76,4 +76,11 @@ pub enum ScenarioError {
         /// The reason why the action is invalid.
         why: Box<ScenarioError>,
     },
+}
+
+impl ScenarioError {
+    /// Creates the error for a rollout step that is invalid or was refused.
+    pub(crate) fn rollout(message: &'static str) -> Self {
+        Self::Latency(message)
+    }
 }

@@ -1,6 +1,6 @@
 //! Scenarios with the faults that were added after [`Scenario`] and [`Act`](super::Act) were frozen.
 
-use super::{ACTS_MAX, SLOW_MAX, Scenario, ScenarioError};
+use super::{ACTS_MAX, Defect, RolloutStep, SLOW_MAX, Scenario, ScenarioError, Symptom};
 use rumormill_core::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -64,6 +64,8 @@ pub enum Condition {
         /// The node.
         node: u32,
     },
+    /// Changes the modelled services, or gives a rollout command.
+    Rollout(RolloutStep),
 }
 
 impl ExtendedScenario {
@@ -79,6 +81,30 @@ impl ExtendedScenario {
             return Err(ScenarioError::Acts(self.conditions.len()));
         }
         self.conditions.iter().try_for_each(|timed| timed.condition.check(self.base.nodes))
+    }
+
+    pub(crate) fn rollout_steps(&self) -> impl Iterator<Item = &RolloutStep> {
+        self.conditions.iter().filter_map(|timed| match &timed.condition {
+            Condition::Rollout(step) => Some(step),
+            _ => None,
+        })
+    }
+
+    /// Returns the duration of the slowest consumer's command.
+    pub(crate) fn longest_command(&self) -> Duration {
+        let durations = self.rollout_steps().filter_map(|step| match step {
+            RolloutStep::Deploy { command_us, .. } => Some(*command_us),
+            _ => None,
+        });
+        durations.max().unwrap_or_default()
+    }
+
+    /// Returns `true` if an action or a harmful value can cut the power of a machine.
+    pub(crate) fn has_power_cuts(&self) -> bool {
+        self.base.has_power_cuts()
+            || self.rollout_steps().any(|step| {
+                matches!(step, RolloutStep::Defect(Defect { symptom: Symptom::KillsMachine, .. }))
+            })
     }
 }
 
@@ -107,6 +133,9 @@ impl Condition {
         if let Some(&node) = self.nodes().iter().find(|node| **node >= nodes) {
             return Err(ScenarioError::NoSuchNode { node, last: nodes.saturating_sub(1) });
         }
+        if let Self::Rollout(step) = self {
+            step.check()?;
+        }
         if let Self::SharedCpu { message_us, handshake_us } = *self {
             let longest = message_us.max(handshake_us);
             if longest > SLOW_MAX {
@@ -121,6 +150,7 @@ impl Condition {
         match self {
             Self::SharedCpu { .. } => &[],
             Self::Nat { nodes } => nodes,
+            Self::Rollout(step) => step.nodes(),
             Self::Public { node } | Self::ForgetMappings { node } | Self::OutboundOnly { node } => {
                 std::slice::from_ref(node)
             }

@@ -4,10 +4,12 @@
 mod act;
 mod error;
 mod extended;
+mod rollout;
 
 pub use act::{Act, DRIFT_PPM_MAX, SKEW_MAX, SLOW_MAX, TURN_MIN};
 pub use error::ScenarioError;
 pub use extended::{Condition, ExtendedScenario, TimedCondition};
+pub use rollout::{Defect, RolloutRule, RolloutStep, Symptom};
 
 use crate::latency::Latency;
 use rumormill_core::config::{FirstRound, Tuning};

@@ -216,6 +216,8 @@ impl Sim {
             }
         }
         host.engine = Some(engine);
+        host.started_at = now;
+        self.on_node_started(node);
         self.record(
             node,
             match recovered {
@@ -283,6 +285,7 @@ impl Sim {
             self.connections.close_end(end, None, self.now, &mut self.queue);
         }
         self.empty_inbox(node);
+        self.on_node_stopped(node);
         for watch in &mut self.watches {
             watch.forget(node);
         }
@@ -298,15 +301,22 @@ impl Sim {
     }
 
     fn cut_power(&mut self, node: u32) -> Result<(), ActError> {
-        let now = self.now;
-        match &mut self.hosts[node] {
+        match &self.hosts[node] {
             Host { engine: None, .. } => Err(ActError::NotUp(node)),
             Host { journal: None, .. } => Err(ActError::NoDisks),
-            Host { engine: Some(engine), journal: Some(journal), .. } => {
-                journal.record_power_failure(engine, now);
+            _ => {
+                self.cut_power_supply(node);
                 self.crash(node)
             }
         }
+    }
+
+    /// Stops the disk and the service of a machine, as far as they are simulated. The caller stops the node.
+    pub(super) fn cut_power_supply(&mut self, node: u32) {
+        if let Host { engine: Some(engine), journal: Some(journal), .. } = &mut self.hosts[node] {
+            journal.record_power_failure(engine, self.now);
+        }
+        self.power_off_machine(node);
     }
 
     fn write(&mut self, node: u32, key: &str, act: &Act) -> Result<(), ActError> {
@@ -322,6 +332,7 @@ impl Sim {
             let watch = Watch::new(self.writes, key.as_str(), node, engine, self.now, self.scenario.nodes);
             self.watches.push_back(watch);
             self.drop_old_watches();
+            self.record_client_write(node, &key);
         }
         self.drive(node);
         Ok(())

@@ -4,16 +4,33 @@ use super::Sim;
 use crate::scenario::{Condition, ExtendedScenario, ScenarioError, TimedCondition};
 use rumormill_core::Instant;
 
+/// A scheduled condition that was not applicable at its time.
+#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RefusedCondition {
+    /// The position in the scenario's conditions, counted from 0.
+    pub index: u32,
+    /// The reason for the refusal.
+    pub error: ScenarioError,
+}
+
 impl Sim {
     /// Applies a condition at the current time, and records it for [`Sim::recorded_extended`].
+    ///
+    /// Returns an error if the condition is invalid, or if a node refuses a rollout step. It then has no effect.
     pub fn apply_condition(&mut self, condition: Condition) -> Result<(), ScenarioError> {
         condition.check(self.nodes())?;
         self.finish_instant();
-        self.execute_condition(&condition);
+        self.execute_condition(&condition)?;
         self.totals.events += 1;
         self.drop_stale_timers();
         self.conditions.push(TimedCondition { at_us: self.now.since(Instant::ZERO), condition });
         Ok(())
+    }
+
+    /// Returns the scheduled conditions that were not applicable at their time.
+    pub fn refused_conditions(&self) -> &[RefusedCondition] {
+        &self.refused_conditions
     }
 
     /// Like [`Sim::recorded`], but includes the conditions.
@@ -46,8 +63,9 @@ impl Sim {
         })
     }
 
-    pub(super) fn execute_condition(&mut self, condition: &Condition) {
+    pub(super) fn execute_condition(&mut self, condition: &Condition) -> Result<(), ScenarioError> {
         match *condition {
+            Condition::Rollout(ref step) => self.execute_rollout_step(step)?,
             Condition::SharedCpu { message_us, handshake_us } => self.share_cpu(message_us, handshake_us),
             Condition::Nat { ref nodes } => self.connections.add_site(nodes, self.now, &mut self.queue),
             Condition::Public { node } => self.connections.paths.make_public(node),
@@ -61,5 +79,6 @@ impl Sim {
                 }
             }
         }
+        Ok(())
     }
 }

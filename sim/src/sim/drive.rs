@@ -1,7 +1,7 @@
 //! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
 //! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
-use super::{Sim, TimerLoop};
+use super::{RefusedCondition, Sim, TimerLoop};
 use crate::host::{BACKLOG_MAX, QueuedInput};
 use crate::network::{End, Flight, FrameMetadata};
 use crate::queue::{CloseReason, Scheduled};
@@ -49,10 +49,13 @@ impl Sim {
             Scheduled::Frame { flight } => self.on_frame(flight),
             Scheduled::Written { link, end } => self.on_written(link, end),
             Scheduled::Inbox { node } => self.handle_due(node),
+            Scheduled::Machine { node, timer } => self.on_machine_timer(node, timer),
             Scheduled::Cpu => self.run_next_node(),
             Scheduled::Condition { index } => {
                 let condition = self.conditions[index as usize].condition.clone();
-                self.execute_condition(&condition);
+                if let Err(error) = self.execute_condition(&condition) {
+                    self.refused_conditions.push(RefusedCondition { index, error });
+                }
             }
             Scheduled::Toggle { plan } => self.toggle(plan),
             Scheduled::Act { index } => {
@@ -94,6 +97,8 @@ impl Sim {
                         &Event::Sent { number, kind, cause, writes, .. } => {
                             tag = Some(FrameMetadata { number, kind, cause, writes });
                         }
+                        Event::Changed { key, .. } => self.on_key_changed(node, key),
+                        Event::Round { .. } => self.schedule_decision(node),
                         Event::Throttled { .. } => self.totals.throttled += 1,
                         Event::Member { id, .. } => engine.share_member(id, &mut self.records),
                         _ => {}

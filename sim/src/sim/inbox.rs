@@ -115,5 +115,6 @@ impl Sim {
         let (ahead_us, drift_ppm) = self.hosts[node].clock.error(self.now);
         self.record(node, TraceEvent::ClockSet { ahead_us, drift_ppm });
         self.set_timer(node);
+        self.set_rollout_deadline(node);
     }
 }

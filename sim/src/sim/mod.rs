@@ -2,7 +2,7 @@
 //!
 //! Internally, `acts` and `conditions` apply faults, `drive` handles events, `inbox` and `cpu` delay input,
 //! `flapping` schedules flapping links and churn, `contents` decodes frames, and `memory` retains
-//! history for inspection.
+//! history for inspection. `machines`, `rollouts` and `rollout_steps` run services and staged rollouts.
 
 mod acts;
 mod conditions;
@@ -12,8 +12,12 @@ mod drive;
 mod inbox;
 mod memory;
 mod flapping;
+mod machines;
+mod rollouts;
+mod rollout_steps;
 
 pub use acts::ActError;
+pub use conditions::RefusedCondition;
 pub use contents::Carried;
 use memory::RetainedFrame;
 pub use memory::Step;
@@ -21,6 +25,7 @@ pub use memory::Step;
 use crate::disk::{self, Storage};
 use crate::host::{Host, Hosts};
 use crate::latency::Latency;
+use crate::machine::Environment;
 use crate::network::{Connections, Flight};
 use crate::queue::{Queue, Scheduled};
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Timed, TimedCondition};
@@ -141,6 +146,7 @@ pub struct Sim {
     /// The scheduled conditions, followed by those applied with [`Sim::apply_condition`].
     conditions: Vec<TimedCondition>,
     cpu: cpu::Cpu,
+    environment: Environment,
     now: Instant,
     queue: Queue,
     connections: Connections,
@@ -163,6 +169,7 @@ pub struct Sim {
     writes: u64,
     acts_done: Vec<Timed>,
     acts_refused: Vec<(Timed, ActError)>,
+    refused_conditions: Vec<RefusedCondition>,
     landed: VecDeque<RetainedFrame>,
     landed_max: u32,
     /// Total size of the frame contents retained in `landed`.
@@ -195,7 +202,7 @@ impl Sim {
 
     /// Like [`Sim::new`], for a scenario with conditions.
     pub fn extended(scenario: ExtendedScenario) -> Result<Self, ScenarioError> {
-        let storage = scenario.base.has_power_cuts().then_some(disk::honest as Storage);
+        let storage = scenario.has_power_cuts().then_some(disk::honest as Storage);
         Self::with_storage(scenario, storage)
     }
 
@@ -228,6 +235,7 @@ impl Sim {
             writes: 0,
             acts_done: Vec::new(),
             acts_refused: Vec::new(),
+            refused_conditions: Vec::new(),
             landed: VecDeque::new(),
             landed_max: 0,
             landed_bytes: 0,
@@ -239,6 +247,7 @@ impl Sim {
             timer_loop: None,
             conditions,
             cpu: cpu::Cpu::default(),
+            environment: Environment::default(),
             scenario,
         };
         for (index, timed) in (0..).zip(&sim.scenario.acts) {

@@ -14,6 +14,7 @@ mod broadcast;
 mod conditions;
 mod rolling;
 mod outage;
+mod rollouts;
 mod setup;
 mod faults;
 mod work;
@@ -61,6 +62,11 @@ pub fn extended_scenario(seed: u64) -> ExtendedScenario {
     let mut scenario = scenario(seed).into();
     conditions::add(&mut scenario, &mut Picker::new("conditions", seed));
     scenario
+}
+
+/// Generates a scenario with staged rollouts.
+pub fn rollout_scenario(seed: u64) -> ExtendedScenario {
+    rollouts::scenario(seed)
 }
 
 /// Generates a scenario that tests the broadcast of writes with various link limits, zones and paused nodes.

@@ -45,6 +45,13 @@ fn trace_hashes_are_the_same_on_every_target() {
         writeln!(found, "conditions-{seed} {:016x}", sim.trace_hash())
             .expect("writing to memory does not fail");
     }
+    for seed in 0..3 {
+        let mut sim = Sim::extended(rumormill_sim::swarm::rollout_scenario(seed))
+            .expect("generated scenarios are valid");
+        run_for(&mut sim, 30_000);
+        writeln!(found, "rollouts-{seed} {:016x}", sim.trace_hash())
+            .expect("writing to memory does not fail");
+    }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sim/trace_hashes.txt");
     if std::env::var_os("RUMORMILL_BLESS").is_some() {
         std::fs::write(file, &found).expect("the repository is writable");

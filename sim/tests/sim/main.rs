@@ -44,3 +44,5 @@ mod first_sync;
 mod overload;
 /// NAT routers and outbound-only nodes.
 mod nat;
+/// Staged rollouts, and the need for each of their rules.
+mod rollouts;

@@ -36,6 +36,9 @@ pub(crate) struct SwarmArgs {
     /// Generate scenarios with power failures, including one that affects all nodes
     #[arg(long, conflicts_with = "large")]
     pub(crate) power: bool,
+    /// Generate scenarios with staged rollouts, and check their guarantees
+    #[arg(long, conflicts_with_all = ["large", "power"])]
+    pub(crate) rollouts: bool,
     /// Print the result as a single JSON value
     #[arg(long)]
     pub(crate) json: bool,

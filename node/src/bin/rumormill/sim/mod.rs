@@ -79,9 +79,10 @@ pub(crate) fn swarm(args: &SwarmArgs) -> anyhow::Result<()> {
     let first = || std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos() as u64 >> 8);
     let seeds = args.seeds.unwrap_or_else(|| args::Seeds { first: first(), end: u64::MAX });
     let until = args.minutes.map(|minutes| Instant::now() + Duration::from_secs_f64(minutes * 60.0));
-    let draw = |seed| match (args.large, args.power) {
-        (true, _) => swarm::large_scenario(seed).into(),
-        (_, true) => swarm::power_scenario(seed).into(),
+    let draw = |seed| match args {
+        SwarmArgs { large: true, .. } => swarm::large_scenario(seed).into(),
+        SwarmArgs { rollouts: true, .. } => swarm::rollout_scenario(seed),
+        SwarmArgs { power: true, .. } => swarm::power_scenario(seed).into(),
         _ => swarm::extended_scenario(seed),
     };
     finish(play::run_seeds(seeds, until, draw), None, args.json)

@@ -18,6 +18,7 @@ pub(crate) fn hash(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::
     let Some(path) = file else {
         sim.keep_trace(0);
         sim.run_to_end();
+        report_refusals(&sim);
         return Ok(sim.trace_hash());
     };
     let failed = || format!("failed to write {}", path.display());
@@ -36,7 +37,14 @@ pub(crate) fn hash(scenario: &ExtendedScenario, file: Option<&Path>) -> anyhow::
         }
     }
     file.flush().with_context(failed)?;
+    report_refusals(&sim);
     Ok(sim.trace_hash())
+}
+
+fn report_refusals(sim: &Sim) {
+    for refused in sim.refused_conditions() {
+        eprintln!("condition {} was refused: {}", refused.index, refused.error);
+    }
 }
 
 fn write(file: &mut impl Write, line: &impl Serialize) -> anyhow::Result<()> {

@@ -1,0 +1,90 @@
+//! G7: without faults, a good rollout commits, provided that its deadline allows for all waves.
+
+use crate::checkers::Bounds;
+use crate::checkers::{Checker, Property, View};
+use crate::machine::{MachineEvent, MachineRecord};
+use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep};
+use rumormill_core::rollout::{Plan, ValueVersion};
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Instant};
+use std::collections::BTreeMap;
+
+pub(super) struct Progress {
+    /// The time that a wave may take beyond its soak. It is absent after a fault or a conflicting write.
+    wave_overhead: Option<Duration>,
+    latest_versions: BTreeMap<Key, Option<ValueVersion>>,
+    pending: Option<PendingRollout>,
+}
+
+struct PendingRollout {
+    plan: Plan,
+    started_at: Instant,
+}
+
+impl Progress {
+    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+        Self { wave_overhead: wave_overhead(scenario), latest_versions: BTreeMap::new(), pending: None }
+    }
+}
+
+/// Returns the time that a wave may take beyond its soak, unless the scenario has faults or harmful values.
+fn wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
+    let base = &scenario.base;
+    if !base.acts.iter().all(|timed| matches!(timed.act, Act::Set { .. })) {
+        return None;
+    }
+    let mut machine_delay = Duration::ZERO;
+    for timed in &scenario.conditions {
+        match timed.condition {
+            Condition::Rollout(RolloutStep::Start { .. }) => {}
+            _ if !timed.at_us.is_zero() => return None,
+            Condition::Rollout(RolloutStep::RelayOnly { .. }) => {}
+            Condition::Rollout(RolloutStep::Deploy { command_us, check_us, .. }) => {
+                machine_delay = machine_delay.max((command_us + check_us) * 2);
+            }
+            _ => return None,
+        }
+    }
+    Some(machine_delay + Bounds::of(&base.tuning, &base.network, base.nodes, Duration::ZERO)?.equal)
+}
+
+impl Checker for Progress {
+    fn property(&self) -> Property {
+        Property::Services
+    }
+
+    fn on_machine_record(&mut self, record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
+        match &record.event {
+            MachineEvent::Planned { plan, .. } => {
+                if self.pending.is_some() || self.latest_versions.get(&plan.key) != Some(&Some(plan.base)) {
+                    self.wave_overhead = None;
+                }
+                self.pending = Some(PendingRollout { plan: Plan::clone(plan), started_at: record.at });
+            }
+            MachineEvent::ClientWrote { key, version, .. } => {
+                if self.pending.as_ref().is_some_and(|pending| pending.plan.key == *key) {
+                    self.wave_overhead = None;
+                }
+                self.latest_versions.insert(key.clone(), *version);
+            }
+            MachineEvent::Committed { id, .. } => {
+                if let Some(pending) = self.pending.take_if(|pending| pending.plan.id == *id) {
+                    self.latest_versions.insert(pending.plan.key, Some(pending.plan.target));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
+        let Some(overhead) = self.wave_overhead else { return Ok(()) };
+        let Some(PendingRollout { plan, started_at }) = &self.pending else { return Ok(()) };
+        let limit = (plan.soak + overhead) * plan.waves.len() as u64 + overhead;
+        let is_due = view.due || view.sim.now().since(*started_at) > limit;
+        if is_due && plan.deadline >= limit {
+            return Err(format!("G7: rollout {} has not committed after {limit} without faults", plan.id));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! G6: after the faults end, all machines settle on one value.
+//!
+//! The convergence checker compares the replicas. This one compares each service with its node's replica, and checks
+//! that every plan has been closed with a true outcome.
+
+use crate::checkers::{Checker, Property, View};
+use crate::machine::Machine;
+use crate::machine::{MachineEvent, MachineRecord};
+use crate::scenario::ExtendedScenario;
+use rumormill_core::rollout::{RolloutId, Stage, Status, planned_keys};
+use rumormill_core::{Duration, Store};
+use std::collections::BTreeSet;
+
+/// An upper bound on the time until any node has its turn to close a plan.
+const CLOSING_TIME: Duration = Duration::from_secs(40);
+
+pub(super) struct Settling {
+    command_duration: Duration,
+    deadline_max: Duration,
+    commits: BTreeSet<RolloutId>,
+}
+
+impl Settling {
+    pub(super) fn new(scenario: &ExtendedScenario) -> Self {
+        Self {
+            command_duration: scenario.longest_command(),
+            deadline_max: Duration::ZERO,
+            commits: BTreeSet::new(),
+        }
+    }
+
+    fn check_plans(&self, machine: &Machine, store: &Store) -> Result<(), String> {
+        if machine.is_relay_only {
+            return Ok(());
+        }
+        let name = &store.writer().node;
+        if !machine.agent.rollouts.is_idle() {
+            return Err(format!("G6: {name} still acts on a rollout"));
+        }
+        for status in planned_keys(store, "").iter().filter_map(|key| Status::read(store, key)) {
+            let id = status.plan.id;
+            if status.value.is_some() {
+                return Err(format!("G6: the plan of {id} on {name} has not been closed"));
+            }
+            if status.stage() == Stage::Committed && !self.commits.contains(&id) {
+                return Err(format!("G6: {name} shows {id} as committed, but no node has committed it"));
+            }
+            if status.stage() == Stage::Committed && status.current == Some(status.plan.base) {
+                return Err(format!("G6: {name} shows {id} as committed, but the key has its old value"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Checks the running consumers of a machine. There is no store if its node is not ready.
+fn check_consumers(machine: &Machine, store: Option<&Store>) -> Result<(), String> {
+    for consumer in machine.consumers.iter().filter(|consumer| consumer.is_running()) {
+        if consumer.loaded_rollout().is_some() {
+            return Err("still uses a staged value".into());
+        }
+        if let Some(store) = store
+            && let Some(stable) = store.register(&consumer.key)
+            && consumer.loaded_value() != Some(stable)
+            && !consumer.has_rejected(stable)
+        {
+            return Err(format!("does not use the stable value {stable:?}"));
+        }
+    }
+    Ok(())
+}
+
+impl Checker for Settling {
+    fn property(&self) -> Property {
+        Property::Services
+    }
+
+    fn on_machine_record(&mut self, record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
+        match &record.event {
+            MachineEvent::Planned { plan, .. } => self.deadline_max = self.deadline_max.max(plan.deadline),
+            MachineEvent::Committed { id, .. } => {
+                self.commits.insert(*id);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
+        // A clock can run at half speed, and a consumer may have to finish one command before it runs the next.
+        let settling_time = (self.deadline_max + CLOSING_TIME + self.command_duration) * 2;
+        if !view.is_due(|bounds| bounds.equal + settling_time) {
+            return Ok(());
+        }
+        for node in view.sim.iter() {
+            let Some(machine) = view.sim.machine_model(node.index) else { continue };
+            let store = view.sim.ready_store(node.index);
+            check_consumers(machine, store).map_err(|problem| format!("G6: {} {problem}", node.id))?;
+            if let Some(store) = store {
+                self.check_plans(machine, store)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,119 @@
+//! The facts that a node's process knows about its machine, and supplies to the rollout state machine.
+//!
+//! To omit a rule of the protocol, the agent supplies false facts. The state machine has no switches.
+
+use crate::scenario::RolloutRule;
+use rumormill_core::ordered::Map;
+use rumormill_core::rollout::{self, Checks, Mark, RolloutId, Rollouts, ServiceState};
+use rumormill_core::store::Key;
+use rumormill_core::{Duration, Instant};
+
+/// A node drops a consumer after this time without a request.
+const CONSUMER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The part of a node's memory that concerns rollouts. All times are on the node's clock.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Agent {
+    pub(crate) rollouts: Rollouts,
+    /// The rollout that was staged after the last decision.
+    pub(crate) staged_id: Option<RolloutId>,
+    /// The start marks that are being saved, or that could not be saved.
+    pub(crate) unsaved_marks: Vec<RolloutId>,
+    /// The connected consumers by their numbers.
+    sessions: Map<u64, Session>,
+    running_check: Option<CheckRun>,
+    last_check: Option<CheckRun>,
+}
+
+#[derive(Debug, Clone)]
+struct Session {
+    consumer: u32,
+    key: Key,
+    last_request: rollout::Consumer,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct CheckRun {
+    started_at: Instant,
+    has_passed: bool,
+}
+
+impl Agent {
+    pub(crate) fn on_request(&mut self, consumer: u32, key: Key, last_request: rollout::Consumer) {
+        self.sessions.insert(last_request.number, Session { consumer, key, last_request });
+    }
+
+    /// Drops a consumer that has closed its connection.
+    pub(crate) fn disconnect(&mut self, consumer: u32) {
+        self.sessions.retain(|_, session| session.consumer != consumer);
+    }
+
+    pub(crate) fn expire_sessions(&mut self, now: Instant) {
+        self.sessions.retain(|_, session| now < session.last_request.polled_at + CONSUMER_TIMEOUT);
+    }
+
+    pub(crate) fn connected_consumers(&self, key: &Key) -> Vec<u32> {
+        self.sessions_of(key).map(|session| session.consumer).collect()
+    }
+
+    pub(crate) fn start_check(&mut self, has_passed: bool, started_at: Instant) {
+        self.running_check.get_or_insert(CheckRun { started_at, has_passed }).has_passed &= has_passed;
+    }
+
+    pub(crate) fn finish_check(&mut self) {
+        if let Some(check) = self.running_check.take() {
+            self.last_check = Some(check);
+        }
+    }
+
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.last_check.is_some_and(|check| check.has_passed)
+    }
+
+    fn sessions_of(&self, key: &Key) -> impl Iterator<Item = &Session> {
+        self.sessions.values().filter(move |session| session.key == *key)
+    }
+}
+
+/// The input of one decision.
+pub(crate) struct LocalFacts<'a> {
+    pub(crate) agent: &'a Agent,
+    pub(crate) marks: &'a [RolloutId],
+    pub(crate) fails_to_save_marks: bool,
+    pub(crate) omitted_rules: &'a [RolloutRule],
+    pub(crate) now: Instant,
+}
+
+impl rollout::Machine for LocalFacts<'_> {
+    fn service(&self, _service: &str, key: &Key) -> ServiceState {
+        let passed_check = self.agent.last_check.filter(|check| check.has_passed);
+        let mut state = ServiceState {
+            health: if self.agent.is_healthy() { Ok(()) } else { Err("the health check failed".into()) },
+            checks: Checks {
+                covers_all_instances: true,
+                passed_since: passed_check.map(|check| check.started_at),
+            },
+            consumers: self.agent.sessions_of(key).map(|session| session.last_request.clone()).collect(),
+        };
+        if self.omitted_rules.contains(&RolloutRule::FreshCheck) {
+            state.checks.passed_since = Some(self.now);
+        }
+        if self.omitted_rules.contains(&RolloutRule::Confirmation) {
+            for consumer in &mut state.consumers {
+                consumer.applied = self.agent.staged_id;
+                consumer.rejection = None;
+            }
+        }
+        state
+    }
+
+    fn mark(&self, id: RolloutId) -> Mark {
+        if self.marks.contains(&id) {
+            Mark::Saved
+        } else if self.fails_to_save_marks && self.agent.unsaved_marks.contains(&id) {
+            Mark::Failed("no space left on device".into())
+        } else {
+            Mark::Absent
+        }
+    }
+}

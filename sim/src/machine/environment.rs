@@ -1,0 +1,83 @@
+//! The state that all modelled machines share: defects, timers and the log.
+
+use super::records::{MachineEvent, MachineRecord};
+use crate::queue::{Queue, Scheduled};
+use crate::scenario::{Defect, RolloutRule};
+use rumormill_core::ordered::Map;
+use rumormill_core::store::Value;
+use rumormill_core::{Duration, Instant};
+
+/// A timer of a machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Timer {
+    /// The node reacts to a change of its store, or to a gossip round.
+    Decision,
+    /// The state machine's deadline passes.
+    Deadline,
+    CheckStart,
+    CheckEnd,
+    MarksSaved,
+    Poll {
+        consumer: u32,
+    },
+    CommandEnd {
+        consumer: u32,
+    },
+    Symptom {
+        consumer: u32,
+    },
+    /// A node or machine that a value has killed starts again.
+    Restart,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Environment {
+    pub(crate) defects: Vec<Defect>,
+    pub(crate) omitted_rules: Vec<RolloutRule>,
+    /// The log, if checkers read it.
+    pub(crate) records: Option<Vec<MachineRecord>>,
+    /// The pending timers of each machine. Any other timer in the queue has been cancelled or replaced.
+    pub(crate) timers: Vec<Map<Timer, Instant>>,
+}
+
+/// One machine's access to the simulation during an event.
+pub(crate) struct Context<'a> {
+    pub(crate) node: u32,
+    pub(crate) now: Instant,
+    /// The time on the node's clock.
+    pub(crate) clock: Instant,
+    pub(crate) queue: &'a mut Queue,
+    pub(crate) environment: &'a mut Environment,
+}
+
+impl Context<'_> {
+    /// Sets or replaces a timer.
+    pub(crate) fn set_timer(&mut self, timer: Timer, delay: Duration) {
+        let at = self.now + delay;
+        if self.timers().insert(timer, at) != Some(at) {
+            self.queue.push(at, Scheduled::Machine { node: self.node, timer });
+        }
+    }
+
+    pub(crate) fn cancel_timer(&mut self, timer: Timer) {
+        self.timers().remove(&timer);
+    }
+
+    pub(crate) fn timer_at(&self, timer: Timer) -> Option<Instant> {
+        self.environment.timers[self.node as usize].get(&timer).copied()
+    }
+
+    pub(crate) fn record(&mut self, event: MachineEvent) {
+        if let Some(records) = &mut self.environment.records {
+            records.push(MachineRecord { at: self.now, node: self.node, clock: self.clock, event });
+        }
+    }
+
+    pub(crate) fn defect_of(&self, value: &Value) -> Option<&Defect> {
+        self.environment.defects.iter().find(|defect| defect.applies_to(value, self.node))
+    }
+
+    fn timers(&mut self) -> &mut Map<Timer, Instant> {
+        &mut self.environment.timers[self.node as usize]
+    }
+}

@@ -1,0 +1,76 @@
+//! The model of a machine in a run with rollouts: its service, its consumers, and its node's local facts.
+//!
+//! The model makes no decision about a rollout. `sim::rollouts` connects it to the state machine of `rumormill-core`.
+
+mod records;
+mod environment;
+mod consumer;
+mod agent;
+
+pub(crate) use agent::{Agent, LocalFacts};
+pub(crate) use consumer::{Consumer, StagedValue};
+pub(crate) use environment::{Context, Environment, Timer};
+pub(crate) use records::{MachineEvent, MachineRecord};
+
+use rumormill_core::Duration;
+use rumormill_core::rollout::RolloutId;
+use rumormill_core::store::Value;
+
+/// The state of a machine's modelled service.
+#[non_exhaustive]
+#[derive(Debug, Clone, Copy)]
+pub struct MachineView<'a> {
+    /// The value that the service has loaded from its first consumer.
+    pub value: Option<&'a Value>,
+    /// Whether the service uses a staged value.
+    pub is_staged: bool,
+    /// Whether the service is failing, even if no check has noticed that yet.
+    pub is_broken: bool,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Machine {
+    /// The machine has a service if it has a consumer.
+    pub(crate) consumers: Vec<Consumer>,
+    pub(crate) check_interval: Duration,
+    /// Whether the service has failed since its last check. The guarantees assume that a check sees every failure.
+    pub(crate) has_unseen_failure: bool,
+    pub(crate) is_powered_off: bool,
+    /// Number of crashes that values have caused.
+    pub(crate) kill_count: u32,
+    pub(crate) is_relay_only: bool,
+    /// The start marks on the disk.
+    pub(crate) marks: Vec<RolloutId>,
+    pub(crate) fails_to_save_marks: bool,
+    pub(crate) agent: Agent,
+}
+
+impl Machine {
+    pub(crate) fn view(&self) -> Option<MachineView<'_>> {
+        let first = self.consumers.first()?;
+        Some(MachineView {
+            value: first.loaded_value(),
+            is_staged: self.consumers.iter().any(|consumer| consumer.loaded_rollout().is_some()),
+            is_broken: self.is_broken(),
+        })
+    }
+
+    pub(crate) fn is_broken(&self) -> bool {
+        self.is_powered_off || self.consumers.iter().any(|consumer| consumer.breaks_service)
+    }
+
+    pub(crate) fn power_off(&mut self, context: &mut Context<'_>) {
+        self.is_powered_off = true;
+        for consumer in &mut self.consumers {
+            consumer.power_off(context);
+        }
+    }
+
+    pub(crate) fn boot(&mut self, context: &mut Context<'_>) {
+        self.is_powered_off = false;
+        self.has_unseen_failure = false;
+        for consumer in &mut self.consumers {
+            consumer.boot(context);
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Runs the modelled machines: their checks, their consumers' requests, and the symptoms of harmful values.
+
+use super::Sim;
+use crate::machine::{Agent, Context, Machine, MachineEvent, MachineRecord, MachineView, StagedValue, Timer};
+use crate::scenario::{RolloutRule, Symptom};
+use rumormill_core::Duration;
+use rumormill_core::rollout::ValueVersion;
+
+const CHECK_DURATION: Duration = Duration::from_millis(20);
+
+/// Time after which a node or machine that a value has killed starts again.
+const RESTART_DELAY: Duration = Duration::from_secs(2);
+
+/// After this many crashes of a machine, fatal values only fail its checks. A run can therefore settle even if such a
+/// value has become stable.
+const KILLS_MAX: u32 = 4;
+
+impl Sim {
+    /// Returns the state of a machine's modelled service, or `None` if it has none.
+    pub fn machine(&self, node: u32) -> Option<MachineView<'_>> {
+        self.machine_model(node)?.view()
+    }
+
+    pub(crate) fn machine_model(&self, node: u32) -> Option<&Machine> {
+        self.hosts.get(node)?.machine.as_deref()
+    }
+
+    /// Removes and returns the machines' log. The first call enables it.
+    pub(crate) fn take_machine_records(&mut self) -> Vec<MachineRecord> {
+        self.environment.records.replace(Vec::new()).unwrap_or_default()
+    }
+
+    /// Creates the models of all machines, unless they exist. A run without rollouts has none.
+    pub(super) fn create_machines(&mut self) {
+        if self.environment.timers.is_empty() {
+            for node in 0..self.nodes() {
+                self.hosts[node].machine = Some(Box::default());
+                self.environment.timers.push(Default::default());
+            }
+        }
+    }
+
+    pub(super) fn machine_mut(&mut self, node: u32) -> (&mut Machine, Context<'_>) {
+        let host = &mut self.hosts[node];
+        let clock = host.clock.now(self.now);
+        let context = Context {
+            node,
+            now: self.now,
+            clock,
+            queue: &mut self.queue,
+            environment: &mut self.environment,
+        };
+        (host.machine.as_mut().expect("the first rollout step creates all machines"), context)
+    }
+
+    pub(super) fn record_machine_event(&mut self, node: u32, event: MachineEvent) {
+        let (_, mut context) = self.machine_mut(node);
+        context.record(event);
+    }
+
+    pub(super) fn on_node_started(&mut self, node: u32) {
+        let host = &self.hosts[node];
+        if host.machine.is_none() {
+            return;
+        }
+        let has_lost_disk = host.data_since == host.generation;
+        let (machine, mut context) = self.machine_mut(node);
+        if has_lost_disk || context.environment.omitted_rules.contains(&RolloutRule::StartMark) {
+            machine.marks.clear();
+        }
+        if machine.is_powered_off {
+            machine.boot(&mut context);
+        }
+        context.cancel_timer(Timer::Restart);
+        context.set_timer(Timer::Decision, Duration::ZERO);
+    }
+
+    pub(super) fn on_node_stopped(&mut self, node: u32) {
+        if self.hosts[node].machine.is_none() {
+            return;
+        }
+        let (machine, mut context) = self.machine_mut(node);
+        machine.agent = Agent::default();
+        for consumer in &mut machine.consumers {
+            consumer.on_request_failed(&mut context);
+        }
+    }
+
+    pub(super) fn power_off_machine(&mut self, node: u32) {
+        if self.hosts[node].machine.is_some() {
+            let (machine, mut context) = self.machine_mut(node);
+            machine.power_off(&mut context);
+        }
+    }
+
+    pub(super) fn on_machine_timer(&mut self, node: u32, timer: Timer) {
+        let is_node_running = self.hosts[node].engine.is_some() && !self.hosts[node].paused;
+        let (machine, mut context) = self.machine_mut(node);
+        if context.timer_at(timer) != Some(context.now) {
+            return;
+        }
+        context.cancel_timer(timer);
+        match timer {
+            Timer::Decision | Timer::Deadline => self.decide_rollouts(node),
+            Timer::CheckStart => {
+                context.set_timer(Timer::CheckStart, machine.check_interval);
+                if is_node_running {
+                    let has_failed = std::mem::take(&mut machine.has_unseen_failure) || machine.is_broken();
+                    machine.agent.start_check(!has_failed, context.clock);
+                    context.set_timer(Timer::CheckEnd, CHECK_DURATION);
+                }
+            }
+            Timer::CheckEnd => {
+                if is_node_running {
+                    let was_healthy = machine.agent.is_healthy();
+                    machine.agent.finish_check();
+                    if machine.agent.is_healthy() != was_healthy {
+                        self.decide_unless_idle(node);
+                    }
+                }
+            }
+            Timer::MarksSaved => {
+                if !machine.fails_to_save_marks {
+                    machine.marks.append(&mut machine.agent.unsaved_marks);
+                }
+                self.decide_unless_idle(node);
+            }
+            Timer::Poll { consumer } => self.handle_poll(node, consumer),
+            Timer::CommandEnd { consumer } => {
+                machine.consumers[consumer as usize].finish_command(&mut context)
+            }
+            Timer::Symptom { consumer } => self.show_symptom(node, consumer),
+            Timer::Restart => {
+                self.restart(node, true, false).expect("a start of the node cancels this timer")
+            }
+        }
+    }
+
+    fn handle_poll(&mut self, node: u32, index: u32) {
+        let is_paused = self.hosts[node].paused;
+        let is_ready = self.ready_store(node).is_some();
+        let (machine, mut context) = self.machine_mut(node);
+        let consumer = &mut machine.consumers[index as usize];
+        let Some(request) = consumer.request(context.clock) else { return };
+        if is_paused {
+            return consumer.on_no_response(&mut context);
+        }
+        if !is_ready {
+            return consumer.on_request_failed(&mut context);
+        }
+        let key = consumer.key.clone();
+        let number = request.number;
+        machine.agent.on_request(index, key.clone(), request);
+        self.decide_unless_idle(node);
+
+        let store = self.ready_store(node).expect("a decision does not stop the node");
+        let stable = store.register(&key).cloned();
+        let staged = self.staged_value(node, number);
+        if let Some(staged) = &staged {
+            let current = ValueVersion::current(store, &key);
+            self.record_machine_event(node, MachineEvent::Served { id: staged.id, current });
+        }
+        let (machine, mut context) = self.machine_mut(node);
+        machine.consumers[index as usize].on_response(stable, staged, &mut context);
+    }
+
+    fn staged_value(&self, node: u32, consumer_number: u64) -> Option<StagedValue> {
+        let rollouts = &self.machine_model(node)?.agent.rollouts;
+        let staged = rollouts.staged().find(|staged| staged.consumers.contains(&consumer_number))?;
+        let expires_at = self.hosts[node].clock.simulated_time_of(staged.expires_at);
+        Some(StagedValue { id: staged.plan.id, value: staged.value.clone(), expires_at })
+    }
+
+    fn show_symptom(&mut self, node: u32, index: u32) {
+        let is_node_up = self.hosts[node].engine.is_some();
+        let (machine, mut context) = self.machine_mut(node);
+        let consumer = &mut machine.consumers[index as usize];
+        let defect = consumer.loaded_value().and_then(|value| context.defect_of(value));
+        let symptom = defect.expect("loading a harmless value cancels the symptom").symptom;
+        consumer.breaks_service = true;
+        machine.has_unseen_failure = true;
+        context.record(MachineEvent::Broke { consumer: index });
+        if symptom == Symptom::FailsChecks || !is_node_up || machine.kill_count >= KILLS_MAX {
+            return;
+        }
+        machine.kill_count += 1;
+        context.set_timer(Timer::Restart, RESTART_DELAY);
+        if symptom == Symptom::KillsMachine {
+            self.cut_power_supply(node);
+        }
+        self.crash(node).expect("the node is running");
+    }
+}

@@ -1,0 +1,228 @@
+//! Generates scenarios with staged rollouts.
+//!
+//! A tenth of them have no faults, and start good rollouts in quick succession. The others combine the usual faults with
+//! harmful values, failing consumers and interfering operators.
+
+use super::picker::Picker;
+use super::{ScenarioDraft, conditions, end_faults, faults, setup};
+use crate::scenario::{
+    Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, Symptom, TimedCondition,
+};
+use rumormill_core::{Duration, Strategy};
+
+const MAIN_KEY: &str = "config";
+
+/// A second key of the same service.
+const OTHER_KEY: &str = "limits";
+
+/// The time by which the nodes are usually ready and have the first values.
+const FIRST_START: Duration = Duration::from_secs(2);
+
+/// The length of a scenario, which exceeds all liveness deadlines. A run normally settles within a minute.
+const DURATION: Duration = Duration::from_secs(3_600);
+
+struct Generator {
+    picker: Picker,
+    draft: ScenarioDraft,
+    conditions: Vec<TimedCondition>,
+    keys: &'static [&'static str],
+    soak: Duration,
+}
+
+pub(super) fn scenario(seed: u64) -> ExtendedScenario {
+    let mut generator = Generator::new(Picker::new("rollouts", seed));
+    let has_faults = generator.picker.chance(90);
+    generator.deploy();
+    if has_faults {
+        generator.add_contested_rollouts();
+        generator.add_cluster_faults();
+    } else {
+        generator.add_good_rollouts();
+    }
+    let Generator { mut picker, mut draft, mut conditions, .. } = generator;
+    draft.acts.sort_by_key(|timed| timed.at_us);
+    conditions.sort_by_key(|timed| timed.at_us);
+    let base = Scenario {
+        name: format!("rollouts-{seed}"),
+        seed,
+        nodes: draft.nodes,
+        tuning: draft.tuning,
+        network: draft.network,
+        limits: setup::limits(&mut picker, false),
+        acts: draft.acts,
+        until_us: DURATION,
+        ..Scenario::default()
+    };
+    let mut scenario = ExtendedScenario { base, conditions };
+    if has_faults && picker.chance(20) {
+        conditions::add(&mut scenario, &mut picker);
+    }
+    scenario
+}
+
+impl Generator {
+    fn new(mut picker: Picker) -> Self {
+        let nodes = picker.between_u32(3, 6);
+        let network = setup::network(&mut picker);
+        let mut tuning = setup::tuning(&mut picker, nodes, network);
+        // Frequent rounds would make a seed expensive, and the other swarms cover them.
+        while tuning.interval_us < Duration::from_millis(500) || tuning.strategy == Strategy::Tree {
+            tuning = setup::tuning(&mut picker, nodes, network);
+        }
+        let faults_until = Duration::from_secs(picker.between(8, 25));
+        Self {
+            draft: ScenarioDraft {
+                only_restarts: false,
+                nodes,
+                tuning,
+                network,
+                faults_until,
+                acts: Vec::new(),
+            },
+            conditions: Vec::new(),
+            keys: if picker.chance(20) { &[MAIN_KEY, OTHER_KEY] } else { &[MAIN_KEY] },
+            soak: Duration::from_millis(picker.pick(&[0, 300, 1_000, 2_000])),
+            picker,
+        }
+    }
+
+    fn deploy(&mut self) {
+        let check_us = Duration::from_millis(self.picker.pick(&[500, 1_000, 2_000]));
+        for key in self.keys {
+            let node = self.random_node();
+            self.draft.act(Duration::ZERO, Act::Set { node, key: key.to_string(), value: "first".into() });
+            for _ in 0..self.picker.pick(&[1, 1, 2, 3]) {
+                let nodes = self.random_nodes();
+                let command_us = Duration::from_millis(self.picker.pick(&[1, 50, 50, 400, 2_500]));
+                self.schedule(
+                    Duration::ZERO,
+                    RolloutStep::Deploy { nodes, key: key.to_string(), command_us, check_us },
+                );
+            }
+        }
+        if self.picker.chance(20) {
+            let node = self.random_node();
+            self.schedule(Duration::ZERO, RolloutStep::RelayOnly { node });
+        }
+    }
+
+    /// Repeats the start command, which the nodes refuse until the previous rollout has ended.
+    fn add_good_rollouts(&mut self) {
+        let mut at = FIRST_START;
+        while at < self.draft.faults_until {
+            self.add_start(at, DURATION);
+            at = at + Duration::from_millis(self.picker.between(300, 2_000));
+        }
+    }
+
+    fn add_contested_rollouts(&mut self) {
+        let mut at = FIRST_START;
+        for _ in 0..self.picker.between(1, 6) {
+            let deadline = self.soak * 3 + Duration::from_secs(self.picker.pick(&[3, 10, 20]));
+            let value = self.add_start(at, deadline);
+            if self.picker.chance(45) {
+                self.add_defect(value);
+            }
+            // Otherwise the next start is concurrent.
+            if self.picker.chance(80) {
+                at = self.random_time();
+            }
+        }
+        for _ in 0..self.picker.pick(&[0, 0, 1, 2, 5]) {
+            self.add_interference();
+        }
+    }
+
+    /// Adds a start command, and returns its unique value.
+    fn add_start(&mut self, at: Duration, deadline_us: Duration) -> String {
+        let value = format!("staged-{:03}", self.conditions.len());
+        let step = RolloutStep::Start {
+            node: self.random_node(),
+            key: self.picker.pick(self.keys).into(),
+            value: value.clone().into(),
+            waves: self.picker.pick(&["1", "1,1", "1,50%", "2", "100%"]).into(),
+            soak_us: self.soak,
+            deadline_us,
+            without_unavailable: true,
+        };
+        self.schedule(at, step);
+        value
+    }
+
+    fn add_defect(&mut self, prefix: String) {
+        let symptom = self.picker.pick_weighted(&[
+            (2, Symptom::FailsChecks),
+            (1, Symptom::Rejected),
+            (1, Symptom::KillsNode),
+            (1, Symptom::KillsMachine),
+        ]);
+        let after_soak = self.soak + Duration::from_millis(self.picker.between(0, 5_000));
+        let after_us = self.picker.pick(&[Duration::ZERO, self.soak / 2, self.soak * 99 / 100, after_soak]);
+        let nodes = self.random_nodes();
+        self.schedule(Duration::ZERO, RolloutStep::Defect(Defect { prefix, symptom, after_us, nodes }));
+    }
+
+    fn add_interference(&mut self) {
+        let at = self.random_time();
+        let node = self.random_node();
+        let key = self.picker.pick(self.keys).into();
+        let consumer = self.picker.pick(&[0, 0, 1]);
+        match self.picker.between(1, 14) {
+            1..=4 => {
+                let value = format!("plain-{}", self.draft.acts.len()).into();
+                self.draft.act(at, Act::Set { node, key, value });
+            }
+            5..=6 => self.draft.act(at, Act::Delete { node, key }),
+            7..=8 => self.schedule(at, RolloutStep::Abort { node, key }),
+            9 => self.schedule(at, RolloutStep::Purge { node, key }),
+            10 => self.schedule(at, RolloutStep::FailMarks { node }),
+            11 => self.schedule(at, RolloutStep::StartConsumer { node, consumer }),
+            _ => {
+                let downtime = Duration::from_millis(self.picker.pick(&[10, 2_000, 12_000]));
+                self.schedule(at, RolloutStep::StopConsumer { node, consumer });
+                self.schedule(at + downtime, RolloutStep::StartConsumer { node, consumer });
+            }
+        }
+    }
+
+    fn add_cluster_faults(&mut self) {
+        if self.picker.chance(50) {
+            for node in 0..self.draft.nodes {
+                let skew_us = self.picker.between(0, 50_000_000) as i64;
+                self.draft.act(Duration::ZERO, Act::Clock { node, skew_us });
+            }
+        }
+        faults::faults(&mut self.draft, &mut self.picker);
+        end_faults(&mut self.draft, &mut self.picker);
+        for timed in &mut self.draft.acts {
+            if let Act::Crash { node } = timed.act
+                && self.picker.chance(30)
+            {
+                timed.act = Act::PowerCut { node };
+            }
+        }
+    }
+
+    fn schedule(&mut self, at_us: Duration, step: RolloutStep) {
+        self.conditions.push(TimedCondition { at_us, condition: Condition::Rollout(step) });
+    }
+
+    fn random_time(&mut self) -> Duration {
+        Duration::from_micros(
+            self.picker.between(FIRST_START.as_micros(), self.draft.faults_until.as_micros()),
+        )
+    }
+
+    fn random_node(&mut self) -> u32 {
+        self.picker.between_u32(0, self.draft.nodes - 1)
+    }
+
+    /// Returns some nodes, or more often the empty list, which selects all.
+    fn random_nodes(&mut self) -> Vec<u32> {
+        if self.picker.chance(60) {
+            return Vec::new();
+        }
+        let count = self.picker.between_u32(1, self.draft.nodes - 1);
+        self.picker.sample(self.draft.nodes, count)
+    }
+}

@@ -1,0 +1,265 @@
+use crate::support::{apply, at, engine, engines, impose, ms, run_for, set, start, within};
+use rumormill_core::rollout::{Cause, PREFIX, REPORT_RETENTION, Stage, Status};
+use rumormill_core::store::{Key, Limits, Value};
+use rumormill_sim::{
+    Act, Condition, Defect, ExtendedScenario, RolloutRule, RolloutStep, Scenario, Sim, Symptom,
+    check_extended_until_settled, shrink,
+};
+
+const KEY: &str = "config";
+const SOAK_MS: u64 = 2_000;
+const CHECK_MS: u64 = 1_000;
+const DEADLINE_MS: u64 = 30_000;
+
+fn step(sim: &mut Sim, step: RolloutStep) {
+    impose(sim, Condition::Rollout(step));
+}
+
+fn deploy(command_ms: u64, check_ms: u64) -> RolloutStep {
+    RolloutStep::Deploy {
+        nodes: Vec::new(),
+        key: KEY.into(),
+        command_us: ms(command_ms),
+        check_us: ms(check_ms),
+    }
+}
+
+fn defect(symptom: Symptom, after_ms: u64) -> RolloutStep {
+    RolloutStep::Defect(Defect::new("bad", symptom, ms(after_ms)))
+}
+
+fn rollout(value: &str) -> RolloutStep {
+    RolloutStep::Start {
+        node: 2,
+        key: KEY.into(),
+        value: value.into(),
+        waves: "1,10%,100%".into(),
+        soak_us: ms(SOAK_MS),
+        deadline_us: ms(DEADLINE_MS),
+        without_unavailable: false,
+    }
+}
+
+/// Returns a cluster whose services all use the value "old".
+fn cluster(nodes: u32) -> Sim {
+    let limits = Limits { deletes_us: ms(10_000), ..Limits::default() };
+    let mut sim = start(Scenario { nodes, limits, until_us: ms(600_000), ..Scenario::default() });
+    step(&mut sim, deploy(1, CHECK_MS));
+    set(&mut sim, 0, KEY, "old");
+    run_for(&mut sim, 5_000);
+    assert!(all_use(&sim, "old"));
+    sim
+}
+
+fn users_of(sim: &Sim, value: &str) -> Vec<u32> {
+    let value = Value::text(value).expect("the value is short");
+    (0..sim.nodes())
+        .filter(|node| sim.machine(*node).is_some_and(|machine| machine.value == Some(&value)))
+        .collect()
+}
+
+fn all_use(sim: &Sim, value: &str) -> bool {
+    users_of(sim, value).len() == sim.nodes() as usize
+}
+
+fn stage(sim: &Sim, node: u32) -> Option<Stage> {
+    let key = Key::new(KEY).expect("the key is valid");
+    Status::read(engine(sim, node).state(), &key).map(|status| status.stage())
+}
+
+fn is_committed(sim: &Sim) -> bool {
+    (0..sim.nodes()).all(|node| stage(sim, node) == Some(Stage::Committed))
+}
+
+fn violated_guarantee(scenario: &ExtendedScenario) -> Option<u8> {
+    let checked = check_extended_until_settled(scenario).expect("the scenario is valid");
+    let violation = checked.violation?;
+    Some(violation.rollout_guarantee().unwrap_or_else(|| panic!("{violation}")))
+}
+
+/// Checks that the run is safe with the rule and violates `guarantee` without it. Returns the failing scenario.
+fn check_rule(sim: &Sim, rule: RolloutRule, guarantee: u8) -> ExtendedScenario {
+    let mut scenario = sim.recorded_extended();
+    assert_eq!(violated_guarantee(&scenario), None);
+    scenario.schedule(ms(0), Condition::Rollout(RolloutStep::OmitRule(rule)));
+    assert_eq!(violated_guarantee(&scenario), Some(guarantee));
+    scenario
+}
+
+#[test]
+fn hundred_participants_add_less_than_a_second_per_wave() {
+    let mut sim = cluster(100);
+    step(&mut sim, rollout("new"));
+    let durations = [
+        within(&mut sim, DEADLINE_MS, "in the second wave", |sim| users_of(sim, "new").len() == 11),
+        within(&mut sim, DEADLINE_MS, "in the third wave", |sim| all_use(sim, "new")),
+        within(&mut sim, DEADLINE_MS, "committed", is_committed),
+    ];
+    println!("the waves took {durations:?}");
+    for duration in durations {
+        assert!(duration > ms(SOAK_MS), "{durations:?}");
+        assert!(duration < ms(SOAK_MS + CHECK_MS + 1_000), "{durations:?}");
+    }
+}
+
+#[test]
+fn cluster_without_a_rollout_sends_no_additional_bytes() {
+    let mut plain = start(Scenario::default());
+    let mut with_consumers = plain.clone();
+    step(&mut with_consumers, deploy(50, CHECK_MS));
+    for sim in [&mut plain, &mut with_consumers] {
+        set(sim, 0, KEY, "old");
+        sim.run_to_end();
+    }
+    assert!(all_use(&with_consumers, "old"));
+    assert_eq!(with_consumers.totals().bytes, plain.totals().bytes);
+    assert_eq!(with_consumers.trace_hash(), plain.trace_hash());
+}
+
+#[test]
+fn bad_value_reaches_one_machine_if_staged_and_all_machines_otherwise() {
+    let mut sim = cluster(10);
+    step(&mut sim, defect(Symptom::FailsChecks, 100));
+    step(&mut sim, rollout("bad"));
+    within(&mut sim, 1_000, "staged", |sim| users_of(sim, "bad") == [0]);
+    within(&mut sim, 2_000, "reverted", |sim| all_use(sim, "old"));
+    for _ in 0..100 {
+        run_for(&mut sim, 100);
+        assert!(all_use(&sim, "old"));
+    }
+    assert_eq!(stage(&sim, 9), Some(Stage::Stopped(Cause::Check)));
+
+    set(&mut sim, 2, KEY, "bad");
+    run_for(&mut sim, 1_000);
+    assert!((0..10).all(|node| sim.machine(node).is_some_and(|machine| machine.is_broken)));
+}
+
+#[test]
+fn isolated_participant_blocks_later_waves_and_reverts_at_the_deadline() {
+    let mut sim = cluster(5);
+    step(&mut sim, rollout("new"));
+    within(&mut sim, 5_000, "in the second wave", |sim| users_of(sim, "new") == [0, 1]);
+    apply(&mut sim, Act::Partition { groups: vec![vec![1]] });
+    run_for(&mut sim, DEADLINE_MS - 5_000);
+    assert_eq!(users_of(&sim, "new"), [0, 1]);
+    within(&mut sim, 5_000, "reverted", |sim| all_use(sim, "old"));
+}
+
+#[test]
+fn only_the_closed_plan_remains_after_the_reports_have_expired() {
+    let mut sim = cluster(3);
+    step(&mut sim, rollout("new"));
+    run_for(&mut sim, REPORT_RETENTION.as_millis() + 3 * DEADLINE_MS);
+    for engine in engines(&sim) {
+        assert_eq!(engine.state().iter_from(PREFIX).count(), 1);
+        assert_eq!(engine.state().deletes(), 0);
+    }
+    assert!(is_committed(&sim));
+    step(&mut sim, rollout("newer"));
+    within(&mut sim, DEADLINE_MS, "committed", is_committed);
+    assert!(all_use(&sim, "newer"));
+}
+
+#[test]
+fn without_confirmation_a_rejected_value_passes() {
+    let mut sim = cluster(3);
+    step(&mut sim, defect(Symptom::Rejected, 0));
+    step(&mut sim, rollout("bad"));
+    check_rule(&sim, RolloutRule::Confirmation, 1);
+}
+
+#[test]
+fn without_confirmation_a_slow_second_consumer_misses_the_soak() {
+    let mut sim = cluster(3);
+    step(
+        &mut sim,
+        RolloutStep::Deploy {
+            nodes: vec![2],
+            key: KEY.into(),
+            command_us: ms(4_000),
+            check_us: ms(CHECK_MS),
+        },
+    );
+    step(&mut sim, rollout("new"));
+    check_rule(&sim, RolloutRule::Confirmation, 2);
+}
+
+#[test]
+fn without_a_fresh_check_a_late_failure_passes() {
+    let mut sim = cluster(3);
+    step(&mut sim, deploy(1, 20_000));
+    step(&mut sim, defect(Symptom::FailsChecks, SOAK_MS - 10));
+    step(&mut sim, rollout("bad"));
+    check_rule(&sim, RolloutRule::FreshCheck, 1);
+}
+
+#[test]
+fn skipping_an_unreachable_participant_spreads_a_fatal_value() {
+    let mut sim = cluster(3);
+    step(&mut sim, defect(Symptom::KillsNode, 100));
+    step(&mut sim, rollout("bad"));
+    check_rule(&sim, RolloutRule::NoSkipping, 1);
+}
+
+#[test]
+fn without_the_start_mark_a_machine_retries_a_fatal_value() {
+    let mut sim = cluster(3);
+    step(&mut sim, defect(Symptom::KillsMachine, 0));
+    step(&mut sim, rollout("bad"));
+    // The machine's report must reach neither a peer nor the disk.
+    within(&mut sim, 1_000, "planned", |sim| stage(sim, 0).is_some());
+    apply(&mut sim, Act::Partition { groups: vec![vec![0]] });
+    run_for(&mut sim, 1_000);
+    apply(&mut sim, Act::Heal);
+    check_rule(&sim, RolloutRule::StartMark, 4);
+}
+
+#[test]
+fn shrinking_removes_the_steps_that_a_violation_does_not_need() {
+    let mut sim = cluster(5);
+    step(&mut sim, RolloutStep::FailMarks { node: 4 });
+    step(&mut sim, defect(Symptom::Rejected, 0));
+    step(&mut sim, rollout("bad"));
+    let scenario = check_rule(&sim, RolloutRule::Confirmation, 1);
+    let (smaller, violation) = shrink::shrink_extended(&scenario, 200).expect("the scenario fails");
+    assert_eq!(violation.rollout_guarantee(), Some(1));
+    assert_eq!(smaller.base.nodes, 3);
+    assert_eq!(smaller.conditions.len(), scenario.conditions.len() - 1);
+}
+
+#[test]
+fn rollout_continues_identically_in_a_clone_and_in_a_replay() {
+    let mut sim = cluster(5);
+    step(&mut sim, rollout("new"));
+    run_for(&mut sim, 4_000);
+    assert!(sim.apply_condition(Condition::Rollout(rollout("other"))).is_err());
+    let text = serde_json::to_string(&sim.recorded_extended()).expect("scenarios are serializable");
+    let replay =
+        Sim::extended(serde_json::from_str(&text).expect("the text is a scenario")).expect("it is valid");
+    let clone = sim.clone();
+    sim.run_until(at(20_000), u32::MAX);
+    assert!(is_committed(&sim));
+    for mut other in [clone, replay] {
+        other.run_until(at(20_000), u32::MAX);
+        assert_eq!(other.trace_hash(), sim.trace_hash());
+        assert_eq!(other.totals(), sim.totals());
+    }
+}
+
+#[test]
+fn invalid_and_inapplicable_steps_are_refused() {
+    let mut sim = cluster(3);
+    apply(&mut sim, Act::Crash { node: 1 });
+    let cases = [
+        (deploy(1, 0), "check interval"),
+        (RolloutStep::RelayOnly { node: 3 }, "does not exist"),
+        (RolloutStep::StopConsumer { node: 0, consumer: 1 }, "no such consumer"),
+        (RolloutStep::Abort { node: 0, key: KEY.into() }, "no rollout"),
+        (RolloutStep::Abort { node: 1, key: KEY.into() }, "not ready"),
+        (rollout("new"), "participant is unavailable"),
+    ];
+    for (step, expected) in cases {
+        let error = sim.apply_condition(Condition::Rollout(step)).expect_err(expected);
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+}
