@@ -124,8 +124,12 @@ impl InstanceView {
 
 impl From<ServiceView> for InstanceView {
     fn from(ServiceView { node, name, health, reason, address, port, tags, ttl_ms }: ServiceView) -> Self {
-        let (id, labels, weights, check, maintenance, reported) =
-            (name.clone(), None, None, None, None, None);
+        let id = name.clone();
+        let labels = None;
+        let weights = None;
+        let check = None;
+        let maintenance = None;
+        let reported = None;
         Self {
             node,
             id,
@@ -307,7 +311,9 @@ impl From<InstanceBody> for Instance {
         let InstanceBody { name, id, health, reason, address, port, tags, labels, ttl_ms, persist, .. } =
             body;
         let mut instance = Self::new(Service { name, health, reason, address, port, tags, ttl_ms });
-        (instance.id, instance.labels, instance.persist) = (id.unwrap_or(instance.id), labels, persist);
+        instance.id = id.unwrap_or(instance.id);
+        instance.labels = labels;
+        instance.persist = persist;
         instance
     }
 }

@@ -57,7 +57,8 @@ fn utf_8(bytes: &[u8]) -> Result<String, NoText> {
 
 fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NoText> {
     let units = bytes.chunks(2).map(|pair| unit([pair[0], pair.get(1).copied().unwrap_or(0)]));
-    let (mut text, mut line) = (String::new(), 1);
+    let mut text = String::new();
+    let mut line = 1;
     for letter in char::decode_utf16(units) {
         let letter = letter.map_err(|_| NoText { line })?;
         line += usize::from(letter == '\n');
@@ -74,7 +75,8 @@ mod tests {
     fn all_supported_encodings_and_line_endings_decode_to_the_same_text() {
         let text = "key: \"grün\"\nlist: [日本, 1]\n";
         let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-        let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
+        let little = wide(u16::to_le_bytes);
+        let big = wide(u16::to_be_bytes);
         for bytes in [
             text.as_bytes().to_vec(),
             text.replace('\n', "\r\n").into_bytes(),

@@ -168,7 +168,8 @@ fn step(engine: &mut Engine<Store>, link: LinkId, frame: Bytes, now: Instant) ->
 
 fn engines(c: &mut Criterion) {
     let (mut quiet, link) = engine();
-    let (store, members) = (Some(quiet.state().version().hash), quiet.members().hash());
+    let store = Some(quiet.state().version().hash);
+    let members = quiet.members().hash();
     let summary = frame(Message::Summary { store, members, mode: Mode::PushPull }, Codec::Postcard);
     c.bench_function("engine: answer a summary, nothing differs", |b| {
         b.iter(|| step(&mut quiet, link, summary.clone(), NOW));

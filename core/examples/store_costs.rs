@@ -43,7 +43,8 @@ fn memory() -> f64 {
 
 fn main() {
     let count: u64 = std::env::args().nth(1).and_then(|text| text.parse().ok()).unwrap_or(1_000_000);
-    let (before, start) = (memory(), cpu_time());
+    let before = memory();
+    let start = cpu_time();
     let mut full = store("a");
     (0..count).for_each(|n| set(&mut full, n));
     let per = |total: f64| total / count as f64;
@@ -62,7 +63,9 @@ fn main() {
     assert_eq!(loaded.version(), full.version());
     drop(loaded);
 
-    let (mut replica, mut pages, start) = (store("b"), 0, cpu_time());
+    let mut replica = store("b");
+    let mut pages = 0;
+    let start = cpu_time();
     loop {
         pages += 1;
         let question = replica.digest(None);

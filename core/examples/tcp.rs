@@ -127,7 +127,8 @@ impl Driver {
     fn connect(&mut self, link: LinkId, mut stream: TcpStream) -> io::Result<()> {
         let (frames, to_write) = channel::<Bytes>();
         self.links.insert(link, frames);
-        let (mut writer, sender) = (stream.try_clone()?, self.sender.clone());
+        let mut writer = stream.try_clone()?;
+        let sender = self.sender.clone();
         thread::spawn(move || {
             for frame in to_write {
                 let length = (frame.len() as u32).to_be_bytes();
@@ -194,8 +195,10 @@ fn main() -> Result<(), Box<dyn Error>> {
 #[test]
 fn write_replicates_to_other_node() -> Result<(), Box<dyn Error>> {
     let free = || TcpListener::bind("127.0.0.1:0")?.local_addr().map(|host_port| host_port.to_string());
-    let (first, second) = (free()?, free()?);
-    let (one, other) = (Driver::start(&first, None)?, Driver::start(&second, Some(&first))?);
+    let first = free()?;
+    let second = free()?;
+    let one = Driver::start(&first, None)?;
+    let other = Driver::start(&second, Some(&first))?;
     let key = Key::new("color")?;
     one.sender.send(Wakeup::Set(key.clone(), Value::text("blue")?))?;
     thread::spawn(move || one.run(|_, _| true));

@@ -143,7 +143,8 @@ impl File {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(false),
                 table => table?,
             };
-            let (mut before, mut after) = (0, 0);
+            let mut before = 0;
+            let mut after = 0;
             for (key, value) in records {
                 before += table.get(key.as_slice())?.map_or(0, |old| key.len() + old.value().len());
                 after += value.as_ref().map_or(0, |new| key.len() + new.len());

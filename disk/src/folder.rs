@@ -175,9 +175,12 @@ mod tests {
     #[test]
     fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
         let with_errno = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
-        let (no_locks_available, not_implemented, not_supported) = (37, 38, 95);
+        let no_locks_available = 37;
+        let not_implemented = 38;
+        let not_supported = 95;
         let refused = with_errno(no_locks_available).expect_err("a failed lock is an error").to_string();
         assert!(refused.contains("choose a directory on a local disk"), "{refused}");
-        assert!(with_errno(not_implemented).is_ok() && with_errno(not_supported).is_ok());
+        assert!(with_errno(not_implemented).is_ok());
+        assert!(with_errno(not_supported).is_ok());
     }
 }

@@ -393,7 +393,8 @@ impl NodeHandle {
     pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
         let limit = rumormill_core::Duration::from_micros(limit.as_micros().try_into().unwrap_or(u64::MAX));
         self.call(move |driver| {
-            let (now, grace) = (driver.now(), LEAVE_GRACE * 5 / 4);
+            let now = driver.now();
+            let grace = LEAVE_GRACE * 5 / 4;
             let handover = limit.as_micros().saturating_sub(grace.as_micros());
             // If the node is already leaving, only wait for it to finish.
             let _ = driver.engine.leave_within(rumormill_core::Duration::from_micros(handover), now);
@@ -570,7 +571,8 @@ mod tests {
     async fn listing_many_keys_does_not_block_other_calls() {
         let node = start().await;
         fill(&node, 3 * SLICE, None).await;
-        let (list, status) = (pin!(node.keys("")), pin!(node.status()));
+        let list = pin!(node.keys(""));
+        let status = pin!(node.status());
         let Either::Right((status, list)) = select(list, status).await else {
             panic!("the status call waited for the whole listing");
         };

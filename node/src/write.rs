@@ -360,7 +360,8 @@ pub(crate) fn apply(
         let store = driver.engine.state();
         driver.capacity.admit(store, || change.growth(store, key)).map_err(Exceeded::into_error)?;
     }
-    let (now, what) = (driver.now(), change.describe());
+    let now = driver.now();
+    let what = change.describe();
     let attributed = driver.history.as_ref().filter(|_| token.is_some());
     attributed.inspect(|history| history.set_token(token));
     let changed = change.make(&mut driver.engine, key, now);

@@ -338,7 +338,8 @@ mod tests {
     #[test]
     fn bulk_insert_matches_btree_map_and_is_not_quadratic() {
         let mut rng = Rng::new(4);
-        let (mut ours, mut theirs) = (Map::new(), BTreeMap::new());
+        let mut ours = Map::new();
+        let mut theirs = BTreeMap::new();
         for turn in 0..300 {
             let items: Vec<(u64, u64)> =
                 (0..rng.below(60)).map(|n| (rng.below(90), turn * 100 + n)).collect();
@@ -381,8 +382,10 @@ mod tests {
     #[test]
     fn random_operations_match_btree_collections() {
         let mut rng = Rng::new(3);
-        let (mut ours, mut theirs) = (Map::new(), BTreeMap::new());
-        let (mut our_set, mut their_set) = (Set::new(), BTreeSet::new());
+        let mut ours = Map::new();
+        let mut theirs = BTreeMap::new();
+        let mut our_set = Set::new();
+        let mut their_set = BTreeSet::new();
         for turn in 0..4_000 {
             let key = rng.below(40);
             match rng.below(9) {
@@ -390,8 +393,10 @@ mod tests {
                 3 | 4 => assert_eq!(ours.remove(&key), theirs.remove(&key)),
                 5 => assert_eq!(*ours.or_insert_with(key, || turn), *theirs.entry(key).or_insert(turn)),
                 6 => {
-                    let (a, b) = (rng.below(40), rng.below(40));
-                    let (low, high) = (a.min(b), a.max(b));
+                    let a = rng.below(40);
+                    let b = rng.below(40);
+                    let low = a.min(b);
+                    let high = a.max(b);
                     assert!(ours.range(low..=high).rev().eq(theirs.range(low..=high).rev()));
                     assert!(ours.range(low..high).eq(theirs.range(low..high)));
                     assert!(ours.range(..low).eq(theirs.range(..low)));
@@ -407,10 +412,10 @@ mod tests {
                 3 | 4 => assert_eq!(our_set.remove(&key), their_set.remove(&key)),
                 _ => assert_eq!(our_set.pop_first(), their_set.pop_first()),
             }
-            assert!(ours.iter().eq(theirs.iter()) && ours.get(&key) == theirs.get(&key));
-            assert!(
-                our_set.iter().eq(their_set.iter()) && our_set.contains(&key) == their_set.contains(&key)
-            );
+            assert!(ours.iter().eq(theirs.iter()));
+            assert!(ours.get(&key) == theirs.get(&key));
+            assert!(our_set.iter().eq(their_set.iter()));
+            assert!(our_set.contains(&key) == their_set.contains(&key));
         }
     }
 }

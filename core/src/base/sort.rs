@@ -61,7 +61,8 @@ mod tests {
         for count in (0..40).chain([200, 3_000]) {
             let items: Vec<(u64, usize)> =
                 (0..count).map(|at| (rng.below(count as u64 / 2 + 1), at)).collect();
-            let (mut ours, mut theirs) = (items.clone(), items);
+            let mut ours = items.clone();
+            let mut theirs = items;
             sort_by(&mut ours, |a, b| a.0.cmp(&b.0));
             theirs.sort_by_key(|item| item.0);
             assert_eq!(ours, theirs);

@@ -79,7 +79,8 @@ impl Lateness {
     fn sample(&mut self, late: Duration) {
         let late = late.as_micros();
         if self.mean_us == 0 {
-            (self.mean_us, self.spread_us) = (late, late / 2);
+            self.mean_us = late;
+            self.spread_us = late / 2;
             return;
         }
         self.spread_us = (self.spread_us * 3 + self.mean_us.abs_diff(late)) / 4;

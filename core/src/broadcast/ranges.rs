@@ -108,7 +108,8 @@ impl Ring for Vec<NodeId> {
 pub(crate) fn distances(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
     let most = (links_max / 2).saturating_sub(gateways).max(1);
     let offsets = |base: u32, multiples: u32| {
-        let (mut offsets, mut step) = (Vec::new(), 1_u32);
+        let mut offsets = Vec::new();
+        let mut step = 1_u32;
         while step < count {
             offsets.extend((1..=multiples).map(|it| step.saturating_mul(it)).take_while(|it| *it < count));
             step = step.saturating_mul(base);
@@ -329,7 +330,8 @@ mod tests {
             .iter()
             .map(|(id, members)| (id, kept(id, *members, &[], &distances(members.tree_count(), 64, 0))))
             .collect();
-        let (mut hops, mut messages) = (BTreeMap::from([(name(origin), 0)]), 0);
+        let mut hops = BTreeMap::from([(name(origin), 0)]);
+        let mut messages = 0;
         let mut due = VecDeque::from([(name(origin), name(origin), name(origin))]);
         while let Some((by, after, until)) = due.pop_front() {
             let role = |id: &NodeId| if *id == by { Role::Informed } else { Role::Forwards };
@@ -497,7 +499,8 @@ mod tests {
 
     #[test]
     fn joining_member_moves_few_links() {
-        let (before, after) = (list((0..1_000).filter(|at| *at != 500)), list(0..1_000));
+        let before = list((0..1_000).filter(|at| *at != 500));
+        let after = list(0..1_000);
         let mut moved = 0;
         for at in (0..1_000).filter(|at| *at != 500) {
             let distances = distances(1_000, 64, 0);

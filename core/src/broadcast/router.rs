@@ -114,7 +114,8 @@ impl<S: State> Router<'_, S> {
     pub(crate) fn neighbours_to_dial(&self) -> Vec<NodeId> {
         let mut wanted = self.neighbours();
         if self.topology() == Topology::Ranges && !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
-            let (ring, distances) = (self.ring(), self.kept_distances());
+            let ring = self.ring();
+            let distances = self.kept_distances();
             wanted.retain(|id| ranges::dials(&self.config.id, id, ring, &distances));
         }
         wanted
@@ -126,7 +127,8 @@ impl<S: State> Router<'_, S> {
     /// `neighbours` is the result of [`neighbours`](Self::neighbours), which the caller computes once for all
     /// links.
     pub(crate) fn needs_link(&self, id: &NodeId, neighbours: &[NodeId]) -> bool {
-        let (own, members) = (&self.config.id, self.members);
+        let own = &self.config.id;
+        let members = self.members;
         for (client, hub) in [(own, id), (id, own)] {
             if let Some(client) = members.member(client).filter(|member| member.is_outbound_only()) {
                 return client.hubs().contains(hub);
@@ -139,7 +141,8 @@ impl<S: State> Router<'_, S> {
             Topology::None => false,
             Topology::Tree => {
                 members.tree_position(own).zip(members.tree_position(id)).is_some_and(|(a, b)| {
-                    let (tree, count) = (Tree::from(self.config.tuning), members.tree_count());
+                    let tree = Tree::from(self.config.tuning);
+                    let count = members.tree_count();
                     tree.targets(a, count).contains(&b) || tree.targets(b, count).contains(&a)
                 })
             }
@@ -237,9 +240,11 @@ impl<S: State> Router<'_, S> {
     /// A suspected child may not forward anything, so its own children are included too. Otherwise the subtree
     /// of a failed member would receive nothing, not even the suspicion, until the member is declared down.
     pub(crate) fn children(&self, from: Option<&NodeId>) -> Vec<NodeId> {
-        let (members, mut targets) = (self.members, self.attached(from));
+        let members = self.members;
+        let mut targets = self.attached(from);
         let Some(position) = members.tree_position(&self.config.id) else { return targets };
-        let (tree, count) = (Tree::from(self.config.tuning), members.tree_count());
+        let tree = Tree::from(self.config.tuning);
+        let count = members.tree_count();
         let mut children = tree.targets(position, count);
         let mut seen = 0;
         while seen < children.len().min(CHECKED_CHILDREN_MAX) {
@@ -375,7 +380,8 @@ impl<S: State> Router<'_, S> {
 
     /// Returns this node's finger offsets, or at most `most` of them, spread evenly around the ring.
     fn distances(&self, most: u32) -> Vec<u32> {
-        let (count, gateways) = (self.ring().count(), self.broadcast.zones.gateway_count());
+        let count = self.ring().count();
+        let gateways = self.broadcast.zones.gateway_count();
         let mut distances = ranges::distances(count, self.config.tuning.links_max, gateways);
         ranges::thin(&mut distances, count, most);
         distances

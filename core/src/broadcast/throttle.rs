@@ -266,7 +266,8 @@ mod tests {
     fn large_changing_cluster_is_throttled_except_for_joining_peers() {
         let at = |ms| Instant::ZERO + Duration::from_millis(ms);
         let pace = Pace { interval: Duration::from_secs(1), members: 1_280, overload: Duration::ZERO };
-        let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
+        let a = NodeId::new("a").expect("valid");
+        let b = NodeId::new("b").expect("valid");
         let mut throttle = Throttle::new(at(0));
         throttle.on_link(&a, true);
         assert_eq!(throttle.dial_deadline(pace, at(5)), Some(at(5)), "the first dial is immediate");
@@ -278,9 +279,8 @@ mod tests {
         assert!(throttle.should_send_list(&a, pace, at(100)), "a joining peer always gets the list");
         assert!(!throttle.should_send_list(&a, pace, at(200)));
         assert!(throttle.should_send_list(&b, pace, at(1_100)), "nothing has changed for a round");
-        assert!(
-            throttle.may_send_records(&a, pace, at(2_000)) && throttle.may_send_records(&b, pace, at(2_000))
-        );
+        assert!(throttle.may_send_records(&a, pace, at(2_000)));
+        assert!(throttle.may_send_records(&b, pace, at(2_000)));
         assert!(!throttle.may_send_records(&a, pace, at(2_010)), "later records are batched");
         let due = throttle.batch_deadline(pace).expect("a batch is pending");
         assert_eq!((due, throttle.take_gathered(pace, at(2_049)).len()), (at(2_050), 0));

@@ -60,7 +60,9 @@ impl Tree {
 
     /// Returns the positions that send to `position`. This is the inverse of [`targets`](Self::targets).
     pub fn parents(self, position: u32, count: u32) -> Vec<u32> {
-        let (position, count64, arity) = (u64::from(position), u64::from(count), u64::from(self.arity));
+        let position = u64::from(position);
+        let count64 = u64::from(count);
+        let arity = u64::from(self.arity);
         let mut parents = Vec::new();
         if arity == 0 || position >= count64 {
             return parents;

@@ -28,7 +28,8 @@ pub(crate) struct Zones {
 impl Zones {
     /// Sets the name of the zone tag. It takes effect on the next call to `follow`.
     pub(crate) fn set_tag(&mut self, tag: &str) {
-        (self.tag, self.of) = (tag.into(), None);
+        self.tag = tag.into();
+        self.of = None;
     }
 
     /// Rebuilds the rings if the member list, the tag or the link limit has changed.

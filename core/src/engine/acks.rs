@@ -100,7 +100,8 @@ impl<S: State> Engine<S> {
         }
         // After a restore from a snapshot, peers may have other writes under the same sequence numbers. Their
         // acknowledgements mean nothing until the state has confirmed its writes, or has renumbered them.
-        let (prefix, is_confirmed) = (self.own_prefix().unwrap_or_default(), self.state.may_tell());
+        let prefix = self.own_prefix().unwrap_or_default();
+        let is_confirmed = self.state.may_tell();
         if !is_confirmed || prefix.generation != self.ack_waits.generation() {
             self.ack_waits.restart(prefix, now);
         }
@@ -140,13 +141,15 @@ impl<S: State> Engine<S> {
 
     /// Returns the members from which to request `count` acknowledgements.
     fn select_acknowledgers(&self, count: usize, stage: &Stage, now: Instant) -> Vec<NodeId> {
-        let (own, members) = (&self.config.id, self.membership.list());
+        let own = &self.config.id;
+        let members = self.membership.list();
         let is_eligible = |member: &&Member| {
             matches!(member.status, Status::Alive | Status::Suspect)
                 && !member.is_client()
                 && member.id != *own
         };
-        let (peers, targets) = (self.links.peers(), self.router().write_targets(None, None));
+        let peers = self.links.peers();
+        let targets = self.router().write_targets(None, None);
         // `false` sorts first. The last two fields order the members along the ring, starting after this node,
         // so that different writers choose different peers.
         let rank = |member: &Member| {

@@ -79,7 +79,8 @@ impl<S: State> Engine<S> {
                 [expiry, (self.lifecycle.deadline(), Due::Departure), acks].into_iter().min_by_key(earliest)
             }
             Lifecycle::Running => {
-                let (broadcast, pace) = (&self.broadcast, self.pace());
+                let broadcast = &self.broadcast;
+                let pace = self.pace();
                 let all = [
                     expiry,
                     (self.pending.deadline(), Due::Token),

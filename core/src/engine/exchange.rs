@@ -48,7 +48,8 @@ impl<S: State> Engine<S> {
         bytes: usize,
         now: Instant,
     ) -> Result<(), Refusal> {
-        let (number, kind) = (frame.number, frame.message.kind());
+        let number = frame.number;
+        let kind = frame.message.kind();
         // Member records do not show that the peer has admitted this node. A peer also sends them before it
         // rejects a node whose name is in use.
         self.is_admitted |= kind != MessageKind::Members;
@@ -90,7 +91,8 @@ impl<S: State> Engine<S> {
         extensions: &Extensions,
         now: Instant,
     ) -> Result<bool, Refusal> {
-        let (until, flag) = (extensions.until.as_ref(), extensions.sync);
+        let until = extensions.until.as_ref();
+        let flag = extensions.sync;
         match message {
             // TTLs are sent as remaining time, and this message may have been queued during a suspension of
             // unknown length.

@@ -29,7 +29,8 @@ impl<S: State> Engine<S> {
             Some(Target::Peer(peer)) => Some(peer.clone()),
             _ => None,
         };
-        let (codec, record) = (link.codec, self.membership.own().clone());
+        let codec = link.codec;
+        let record = self.membership.own().clone();
         let hello = Hello {
             version: wire::VERSION + u16::from(self.config.preview),
             cluster: self.config.cluster.clone(),
@@ -117,7 +118,9 @@ impl<S: State> Engine<S> {
         self.failed_dials.remove(&peer);
         self.stats.count_received(MessageKind::Hello, bytes);
         if self.config.tracing {
-            let (from, kind, bytes) = (peer.clone(), MessageKind::Hello, bytes as u32);
+            let from = peer.clone();
+            let kind = MessageKind::Hello;
+            let bytes = bytes as u32;
             self.emit(Event::Received { from, number: 0, kind, bytes, news: false });
         }
         self.drop_earlier_generations(&peer, incarnation);

@@ -108,7 +108,8 @@ impl<S: State> Engine<S> {
             self.request_list(&member.id, from);
             return None;
         };
-        let (before, metadata) = (member.metadata.version, list.metadata());
+        let before = member.metadata.version;
+        let metadata = list.metadata();
         self.store_list(&member, list);
         for (peer, known) in self.instances.deferred.remove(&member.id).unwrap_or_default() {
             self.outbox(&peer).instances.responses.insert(member.id.clone(), known);
@@ -122,7 +123,8 @@ impl<S: State> Engine<S> {
     /// Queues the response to a request, or defers it until this node has a newer list than the peer.
     fn on_list_request(&mut self, from: &NodeId, request: &ListVersion) {
         let Some(member) = self.membership.list().member(&request.node) else { return };
-        let (id, known) = (member.id.clone(), (request.generation, request.version));
+        let id = member.id.clone();
+        let known = (request.generation, request.version);
         if self
             .instances
             .get(member)
@@ -183,10 +185,12 @@ impl<S: State> Engine<S> {
         peer: &NodeId,
         records: &mut BTreeMap<NodeId, Cause>,
     ) -> Option<InstanceSync> {
-        let (members, lists) = (self.membership.list(), &self.instances);
+        let members = self.membership.list();
+        let lists = &self.instances;
         let pending = &mut self.pending.get_mut(peer)?.instances;
         let list_of = |id: &NodeId| lists.get(members.member(id)?);
-        let (mut sync, mut room) = (InstanceSync::default(), FRAME_BYTES);
+        let mut sync = InstanceSync::default();
+        let mut room = FRAME_BYTES;
         let mut add = |patch: Patch, room: &mut usize| {
             *room = room.saturating_sub(patch.bytes());
             sync.patches.push(Record(patch));
@@ -214,7 +218,8 @@ impl<S: State> Engine<S> {
         }
         for node in core::mem::take(&mut pending.requests) {
             if let Some(member) = members.member(&node) {
-                let (generation, version) = (member.generation, lists.version(member));
+                let generation = member.generation;
+                let version = lists.version(member);
                 sync.requests.push(ListVersion { node, generation, version });
             }
         }

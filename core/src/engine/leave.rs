@@ -256,7 +256,8 @@ impl<S: State> Engine<S> {
             && handoff.answered.contains(by)
             && can_accept_handoff
         {
-            (handoff.until, handoff.retry_at) = (now + HANDOVER_MAX, now + HANDOFF_RETRY);
+            handoff.until = now + HANDOVER_MAX;
+            handoff.retry_at = now + HANDOFF_RETRY;
             self.handoff_target = Some((by.clone(), theirs.clone()));
         }
     }

@@ -69,13 +69,15 @@ impl<S: State> Engine<S> {
         }
         let Some(news) = self.membership.merge(record, &self.config.tuning, self.now) else { return false };
         let News { before, after } = news;
-        let (before, id) = (before.as_deref(), &after.id);
+        let before = before.as_deref();
+        let id = &after.id;
         self.broadcast.on_member(&self.config.id, self.membership.list(), (before, &after), self.now);
         if *id != self.config.id && !after.is_client() {
             self.saved_contacts.clear();
         }
         self.watch_outbound_only(&after);
-        let (incarnation, status) = (after.incarnation, after.status);
+        let incarnation = after.incarnation;
+        let status = after.status;
         let was = before.map(|before| before.status);
         if was != Some(status) || before.is_some_and(|before| before.incarnation != incarnation) {
             self.emit(Event::Member { id: id.clone(), incarnation, status, was });
@@ -119,7 +121,8 @@ impl<S: State> Engine<S> {
             return None;
         }
         let member = &update.member;
-        let (id, is_gone) = (member.id.clone(), member.status.is_gone());
+        let id = member.id.clone();
+        let is_gone = member.status.is_gone();
         if is_gone {
             match self.membership.assess_report(member, from, self.now) {
                 Verdict::Believe => {}

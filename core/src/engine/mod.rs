@@ -186,7 +186,9 @@ impl<S: State> Engine<S> {
             state.expire(now);
         }
         let status = if config.join.is_empty() { Status::Alive } else { Status::Joining };
-        let (id, generation, address) = (config.id.clone(), config.generation, config.address.clone());
+        let id = config.id.clone();
+        let generation = config.generation;
+        let address = config.address.clone();
         let own = Member::new(id, generation, status, address);
         let mut rng = Rng::new(seed);
         let first = match config.first_round {

@@ -44,7 +44,8 @@ impl<S: State> Engine<S> {
     /// Applies a received record to the redial list. Returns `true` if the record must not be merged,
     /// because it is a query or a reply about a purged member.
     pub(super) fn on_purged_record(&mut self, update: &MemberUpdate, from: &NodeId) -> bool {
-        let (member, is_purged) = (&update.member, update.gone_s == PURGED);
+        let member = &update.member;
+        let is_purged = update.gone_s == PURGED;
         if member.status == Status::Left {
             self.membership.cancel_redial(member);
         } else if is_purged && let Some(incarnation) = self.membership.left_in(&member.id) {

@@ -102,7 +102,8 @@ impl<S: State> Engine<S> {
 
     pub(super) fn sync_random_partners(&mut self, count: u32) -> Vec<NodeId> {
         let strategy = self.config.tuning.strategy;
-        let (mut linked, keeps_links) = (self.linked_partners(), strategy.is_eager() || self.is_overloaded());
+        let mut linked = self.linked_partners();
+        let keeps_links = strategy.is_eager() || self.is_overloaded();
         // During a partition, links appear to be open until they time out.
         linked.retain(|id| !self.membership.detector.gave_up(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);

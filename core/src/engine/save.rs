@@ -128,10 +128,12 @@ mod tests {
     fn contacts_connect_a_large_cluster() {
         let all = 300;
         let of = |own| contacts(own, (0..all).map(|number| member(number, Status::Alive)));
-        let (mut reached, mut next) = (BTreeSet::from([address(0)]), Vec::from([0]));
+        let mut reached = BTreeSet::from([address(0)]);
+        let mut next = Vec::from([0]);
         while let Some(own) = next.pop() {
             let contacts = of(own);
-            assert!(contacts.len() <= CONTACTS_ALL && !contacts.contains(&address(own)));
+            assert!(contacts.len() <= CONTACTS_ALL);
+            assert!(!contacts.contains(&address(own)));
             next.extend(
                 (0..all).filter(|number| {
                     contacts.contains(&address(*number)) && reached.insert(address(*number))

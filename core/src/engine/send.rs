@@ -253,7 +253,8 @@ impl<S: State> Engine<S> {
     /// Builds a message with the pending member records and the next step of the list comparison.
     fn next_members(&mut self, id: &NodeId) -> Option<Outgoing<S>> {
         let outbox = self.pending.get_mut(id)?;
-        let (mut pending, list) = (core::mem::take(&mut outbox.members), outbox.list.take());
+        let mut pending = core::mem::take(&mut outbox.members);
+        let list = outbox.list.take();
         let until = outbox.members_until.take();
         let cause = pending.values().next().copied().unwrap_or(Cause::Answer);
         // A `Down` record that this node created while partitioned may be wrong. It is sent only to the

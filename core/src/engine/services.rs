@@ -145,7 +145,8 @@ impl<S: State> Engine<S> {
     pub(super) fn broadcast_metadata(&mut self) {
         let own = self.membership.own().clone();
         let metadata = self.membership.metadata.next(own.generation);
-        let (id, mut patchable) = (own.id.clone(), Map::new());
+        let id = own.id.clone();
+        let mut patchable = Map::new();
         if is_listed(metadata.version) {
             let empty = InstanceList::default();
             let list = self.instances.get(&own).filter(|list| list.version != 0).unwrap_or(&empty);
@@ -188,8 +189,9 @@ impl<S: State> Engine<S> {
             if !is_same {
                 let own = (instance.service.health, instance.service.reason.as_str());
                 let (health, reason) = held_down.map_or(own, |reason| (Health::Down, reason));
-                let (name, health, reason) =
-                    (instance.id.as_str().into(), Some(health), reason.to_owned().into());
+                let name = instance.id.as_str().into();
+                let health = Some(health);
+                let reason = reason.to_owned().into();
                 self.emit(Event::Service { node: node.clone(), name, health, reason });
             }
         }

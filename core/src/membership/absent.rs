@@ -47,7 +47,8 @@ impl Membership {
     /// Returns `true` if this node is one of the successors of `id` on the ring, which are responsible for
     /// dialling it.
     fn is_dialler_of(&self, id: &NodeId) -> bool {
-        let (count, own) = (self.list.tree_count(), self.list.tree_position(&self.id));
+        let count = self.list.tree_count();
+        let own = self.list.tree_position(&self.id);
         let (before, is_there) = self.list.tree_place(id);
         own.is_some_and(|own| (own + count - before - u32::from(is_there)) % count < DIALLERS)
     }

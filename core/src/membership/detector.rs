@@ -153,7 +153,8 @@ impl Detector {
         if self.is_out_of_touch(tuning, now) {
             self.returned_at = Some(now);
         }
-        (self.received_at, self.suspects_own_network) = (now, false);
+        self.received_at = now;
+        self.suspects_own_network = false;
         self.out_of_reach.remove(id);
         if let Some(probe) = self.pending_probes.remove(id) {
             self.health = self.health.saturating_sub(u8::from(probe.helpers.is_none()));
@@ -217,7 +218,8 @@ impl Detector {
         if self.pending_probes.remove(id).is_some() {
             self.out_of_reach.or_insert_with(id.clone(), || None);
         }
-        let (least, most) = (tuning.probe_us * 2, tuning.probe_us * TIMEOUT_FACTOR_MAX);
+        let least = tuning.probe_us * 2;
+        let most = tuning.probe_us * TIMEOUT_FACTOR_MAX;
         let probe_timeouts = self.probe_timeouts.or_insert_with(id.clone(), || tuning.probe_us);
         *probe_timeouts = (*probe_timeouts * 2).max(least).min(most);
     }
@@ -259,7 +261,8 @@ impl Detector {
         tuning: &Tuning,
         now: Instant,
     ) -> bool {
-        let (nack_at, until) = (now + self.pause(target, tuning), now + self.probe_timeouts(target, tuning));
+        let nack_at = now + self.pause(target, tuning);
+        let until = now + self.probe_timeouts(target, tuning);
         if self.relays.len() >= RELAYS_MAX && !self.relays.contains_key(target) {
             return false;
         }
@@ -481,7 +484,8 @@ mod tests {
 
     #[test]
     fn probe_timeout_adapts_to_the_member() {
-        let (mut detector, tuning) = (Detector::default(), Tuning::default());
+        let mut detector = Detector::default();
+        let tuning = Tuning::default();
         let probe_timeouts = |detector: &Detector| detector.probe_timeouts(&id("a"), &tuning).as_millis();
         assert_eq!(probe_timeouts(&detector), 1_000);
         for expected in [2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 64_000] {
@@ -505,7 +509,8 @@ mod tests {
 
     #[test]
     fn relay_sends_nack_and_then_forwards_a_late_response() {
-        let (mut detector, tuning) = (Detector::default(), Tuning::default());
+        let mut detector = Detector::default();
+        let tuning = Tuning::default();
         assert!(detector.relay(&id("t"), &id("a"), &tuning, at(0)));
         assert!(detector.relay(&id("t"), &id("b"), &tuning, at(50)));
         let nack = |requester| Step::Nack { target: id("t"), requester: id(requester) };
@@ -527,7 +532,8 @@ mod tests {
         assert!(detector.gave_up(&id("a")), "the member is reachable only indirectly");
         assert_eq!(detector.last_helper(&id("a")), Some(&id("c")));
         heard(&mut detector, "a", 500);
-        assert!(!detector.gave_up(&id("a")) && detector.last_helper(&id("a")).is_none());
+        assert!(!detector.gave_up(&id("a")));
+        assert!(detector.last_helper(&id("a")).is_none());
         on_probe_sent(&mut detector, "a", 1_000);
         due(&mut detector, 2_000);
         assert!(detector.gave_up(&id("a")), "it was suspected");

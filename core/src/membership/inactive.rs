@@ -151,9 +151,11 @@ mod tests {
 
     #[test]
     fn purged_member_is_not_reintroduced_by_a_stale_record() {
-        let (mut dead, forget) = (DeadNodes::default(), Duration::from_secs(60));
+        let mut dead = DeadNodes::default();
+        let forget = Duration::from_secs(60);
         let at = |s| Instant::ZERO + Duration::from_secs(s);
-        let (down, leaving) = (member("a", Status::Down), member("b", Status::Leaving));
+        let down = member("a", Status::Down);
+        let leaving = member("b", Status::Leaving);
         let mut members: Members = [down.clone(), leaving.clone()].into_iter().collect();
         dead.note(&down.id, down.status, at(0));
         dead.note(&leaving.id, leaving.status, at(5));
@@ -172,7 +174,8 @@ mod tests {
 
     #[test]
     fn down_browser_client_is_soon_marked_left() {
-        let (mut dead, forget) = (DeadNodes::default(), Duration::from_secs(60));
+        let mut dead = DeadNodes::default();
+        let forget = Duration::from_secs(60);
         let page = Member { address: None, ..member("tab", Status::Down) };
         let members: Members = [page.clone()].into_iter().collect();
         dead.note(&page.id, page.status, Instant::ZERO);

@@ -328,7 +328,8 @@ impl From<Instance> for Encoded {
     fn from(instance: Instance) -> Self {
         let Instance { id, service, labels, weights, check, maintenance, persist, .. } = instance;
         let Service { name, health, reason, address, port, tags, ttl_ms } = service;
-        let (labels, check) = (labels.map(Labels), check.map(record::Record));
+        let labels = labels.map(Labels);
+        let check = check.map(record::Record);
         Self {
             id,
             name,

@@ -239,7 +239,8 @@ impl InstanceList {
         let Patch { generation, version, .. } = *patch;
         let mut next =
             if patch.since == 0 { Self { floor: version, ..Self::default() } } else { self.clone() };
-        (next.generation, next.version) = (generation, version);
+        next.generation = generation;
+        next.version = version;
         for change in &patch.changes {
             match change {
                 Change::Put(Record(instance)) => {
@@ -250,7 +251,9 @@ impl InstanceList {
                     metadata::check_text("a reason", reason).ok()?;
                     let entry = next.entries.get_mut(id)?;
                     let service = &mut Arc::make_mut(&mut entry.instance).service;
-                    (service.health, service.reason, entry.changed) = (*health, reason.clone(), version);
+                    service.health = *health;
+                    service.reason = reason.clone();
+                    entry.changed = version;
                 }
                 Change::Remove(id) => {
                     metadata::check_text("an ID", id).ok()?;
@@ -262,7 +265,8 @@ impl InstanceList {
         let forgotten = next.removed.drain(..next.removed.len().saturating_sub(REMOVED_MAX));
         next.floor = forgotten.map(|(version, _)| version).fold(next.floor, u64::max);
         if let Some(MemberTags(tags)) = &patch.tags {
-            (next.tags, next.tags_version) = (Arc::new(tags.clone()), version);
+            next.tags = Arc::new(tags.clone());
+            next.tags_version = version;
         }
         next.node_checks.clone_from(&patch.node_checks);
         let is_valid = checksum(next.instances()) == patch.checksum
@@ -281,7 +285,8 @@ fn checksum<'a>(instances: impl Iterator<Item = &'a Arc<Instance>>) -> u32 {
     let hashes = instances.map(|instance| {
         let Service { name, health, address, port, .. } = &instance.service;
         let texts = [name.as_str(), address.as_deref().unwrap_or_default()].map(|text| hash::part(text, &[]));
-        let (port, is_held) = (port.unwrap_or_default().into(), instance.maintenance.is_some().into());
+        let port = port.unwrap_or_default().into();
+        let is_held = instance.maintenance.is_some().into();
         hash::part(&instance.id, &[texts[0], texts[1], *health as u64, port, is_held])
     });
     hashes.fold(0, |all, hash| all ^ hash as u32)

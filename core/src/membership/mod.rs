@@ -67,7 +67,8 @@ pub(crate) struct Membership {
 impl Membership {
     /// Creates the state for the node `own`, which already knows the members in `list`.
     pub(crate) fn new(mut own: Member, mut list: Members, now: Instant) -> Self {
-        let (id, metadata) = (own.id.clone(), OwnMetadata::new(!own.is_client()));
+        let id = own.id.clone();
+        let metadata = OwnMetadata::new(!own.is_client());
         if let Some(before) = list.member(&id).filter(|before| before.standing() > own.standing()) {
             // Supersede the record of an earlier generation, which may say that this node is gone.
             own.incarnation = before.incarnation.next();

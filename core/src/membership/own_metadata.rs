@@ -100,7 +100,8 @@ impl OwnMetadata {
 
     /// Adds or replaces an instance and restarts its TTL. Returns `true` if the instance changed.
     pub(crate) fn register(&mut self, instance: Instance, now: Instant) -> Result<bool, InvalidMetadata> {
-        let (id, ttl) = (instance.id.clone(), instance.service.ttl_ms);
+        let id = instance.id.clone();
+        let ttl = instance.service.ttl_ms;
         let is_change = self.update(instance, now)?;
         match ttl {
             Some(ttl) => self.expiries.insert(id, now + Duration::from_millis(ttl)),
@@ -138,7 +139,8 @@ impl OwnMetadata {
         let due = |timers: &Map<String, Instant>| -> Vec<String> {
             timers.iter().filter(|(_, at)| now >= **at).map(|(id, _)| id.clone()).collect()
         };
-        let (expired, removed) = (due(&self.expiries), due(&self.removals));
+        let expired = due(&self.expiries);
+        let removed = due(&self.removals);
         for id in &expired {
             self.expiries.remove(id);
             let mut instance = Instance::clone(&self.instances[id]);
@@ -187,7 +189,8 @@ impl OwnMetadata {
         let removal_delay = |instance: &Instance| {
             instance.check.as_ref()?.deregister_after_ms.filter(|_| instance.service.health == Health::Down)
         };
-        let (id, delay) = (instance.id.clone(), removal_delay(&instance));
+        let id = instance.id.clone();
+        let delay = removal_delay(&instance);
         // Further failures do not postpone the removal.
         if delay != self.instance(&id).and_then(removal_delay) {
             match delay {

@@ -89,6 +89,7 @@ mod tests {
             redials.add(&Member::new(id(number), Generation(1), Status::Down, Some(address.clone())));
         }
         assert_eq!(redials.iter().count(), REDIALS_MAX);
-        assert!(redials.get(&id(0)).is_none() && redials.get(&id(REDIALS_MAX)).is_some());
+        assert!(redials.get(&id(0)).is_none());
+        assert!(redials.get(&id(REDIALS_MAX)).is_some());
     }
 }

@@ -174,7 +174,9 @@ mod tests {
 
     #[test]
     fn concurrent_writes_converge_in_any_merge_order() {
-        let (mut a, mut b, mut c) = (text("a"), text("b"), text("c"));
+        let mut a = text("a");
+        let mut b = text("b");
+        let mut c = text("c");
         a.set("from a", at(5)).expect("short");
         b.set("from b", at(5)).expect("short");
         assert_eq!(a.compare(&b.digest(None)), Comparison::Conflict);
@@ -190,7 +192,8 @@ mod tests {
 
     #[test]
     fn causally_later_write_wins_despite_clock_skew() {
-        let (mut a, mut b) = (text("a"), text("b"));
+        let mut a = text("a");
+        let mut b = text("b");
         a.set("early, with a clock far ahead", at(1_000_000)).expect("short");
         exchange(&a, &mut b);
         b.set("a reply", at(10)).expect("short");

@@ -314,8 +314,10 @@ impl Context {
             self.last_generations.insert(writer.node.clone(), id);
             last.into_iter().for_each(|last| self.writers[last as usize].is_last_generation = false);
         }
-        let (writer, seen) = (writer.clone(), NOTHING.clone());
-        let (seen_at, is_left_out) = (Instant::ZERO, false);
+        let writer = writer.clone();
+        let seen = NOTHING.clone();
+        let seen_at = Instant::ZERO;
+        let is_left_out = false;
         self.writers.push(Known {
             writer,
             identity,
@@ -445,10 +447,12 @@ mod tests {
         let places = ["", "a", "b", "c", "d"];
         for _ in 0..500 {
             let mut draw = || {
-                let (mut seen, mut sets) = (Seen::default(), [const { BTreeSet::new() }; 5]);
+                let mut seen = Seen::default();
+                let mut sets = [const { BTreeSet::new() }; 5];
                 for _ in 0..rng.below(6) {
                     let number = 1 + rng.below(5) as u32;
-                    let (start, end) = (rng.below(5) as usize, 1 + rng.below(5) as usize);
+                    let start = rng.below(5) as usize;
+                    let end = 1 + rng.below(5) as usize;
                     let runs = [(number, number + 1)].into_iter().collect();
                     if start < end {
                         seen.join(
@@ -461,14 +465,16 @@ mod tests {
                 }
                 (seen, sets)
             };
-            let ((a, in_a), (b, in_b)) = (draw(), draw());
+            let (a, in_a) = draw();
+            let (b, in_b) = draw();
             let numbers = |runs: &Runs| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
             for n in 0..5 {
                 assert_eq!(numbers(a.at(places[n])), in_a[n]);
                 let rest = (n..5).flat_map(|n| &in_a[n] - &in_b[n]).collect::<BTreeSet<u32>>();
                 assert_eq!(numbers(&a.without(&b, places[n])), rest);
             }
-            let (start, end) = (rng.below(5) as usize, 1 + rng.below(5) as usize);
+            let start = rng.below(5) as usize;
+            let end = 1 + rng.below(5) as usize;
             let mut joined = a.clone();
             let end_text = places.get(end).map(ToString::to_string);
             joined.join(&b.between(places[start], end_text.as_deref()), places[start], end_text.as_deref());

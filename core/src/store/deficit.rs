@@ -43,7 +43,8 @@ impl Store {
         else {
             return Ok((self.merge_delta(delta, None, now)?, Batch::default()));
         };
-        let (start, mut target) = (asked.start(), Vec::new());
+        let start = asked.start();
+        let mut target = Vec::new();
         if let Some(inherited) = adopt.filter(|_| start.is_empty()) {
             Encoded(target) = record::decode(inherited).map_err(|_| InvalidDelta("malformed sync target"))?;
             for (id, seen, _) in &page.context {

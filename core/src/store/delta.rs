@@ -218,7 +218,8 @@ impl Rumor {
 
     /// Coalesces `other` into this rumor. The two may have arrived in either order.
     pub(super) fn join(&mut self, other: Self) {
-        let (gone_here, gone_there) = (self.gone(), other.gone());
+        let gone_here = self.gone();
+        let gone_there = other.gone();
         let all: Vec<Dot> = self.dots().chain(other.dots()).collect();
         self.writes.retain(|write| !gone_there.contains(&write.dot));
         for write in other.writes {
@@ -347,7 +348,8 @@ impl Delta {
             rumor.replaced.extend(others);
         }
         if let Some(page) = &mut self.page {
-            (page.others, page.mends) = (None, false);
+            page.others = None;
+            page.mends = false;
             let is_own =
                 |item: &PageWrite| matches!(item, PageWrite::Missed(sent) if sent.dot.writer == only);
             page.entries.retain(|(place, item)| is_free(place) && item.iter().any(is_own));

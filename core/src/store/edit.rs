@@ -344,7 +344,8 @@ impl Store {
     /// Switches to a new writer ID with a later generation, and restarts the sequence numbers.
     pub(super) fn renew_writer(&mut self) {
         let writer = self.next_writer(&self.writer().clone());
-        (self.own, self.sequence) = (self.context.id(&writer), 0);
+        self.own = self.context.id(&writer);
+        self.sequence = 0;
         if !self.doubt.is_own_open() {
             self.doubt.begin(self.own, 1);
         }

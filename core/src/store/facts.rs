@@ -123,7 +123,8 @@ impl Store {
     /// the store already has.
     pub(crate) fn record_facts(&mut self, capacity: usize, now: Instant) {
         self.advance_time(now);
-        let (records, reported) = (VecDeque::new(), Vec::new());
+        let records = VecDeque::new();
+        let reported = Vec::new();
         let ledger = Ledger { records, capacity, count: 0, attributed: 0, evicted_at: None, reported };
         self.ledger = Some(Box::new(ledger));
         self.context.track_updates();

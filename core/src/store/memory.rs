@@ -195,7 +195,8 @@ mod tests {
         let mut store = store("a");
         let key = Key::new(&"k".repeat(INLINE_BYTES_MAX)).expect("a valid key");
         (0..2).for_each(|_| drop(store.set(&key, value(), None, NOW)));
-        let (indexed, stored) = (store.place(store.writer(), 2), store.entries.iter().next());
+        let indexed = store.place(store.writer(), 2);
+        let stored = store.entries.iter().next();
         assert!(core::ptr::eq(indexed.expect("indexed").as_str(), stored.expect("stored").0.as_str()));
     }
 
@@ -210,7 +211,8 @@ mod tests {
                 }
             }
         }
-        let (mut full, mut peer) = (store("a"), store("b"));
+        let mut full = store("a");
+        let mut peer = store("b");
         (0..1_000).for_each(|number| drop(full.set(&key(number), value(), None, NOW)));
         repair(&mut peer, &mut full);
         let max = full.memory();

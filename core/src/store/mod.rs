@@ -345,7 +345,8 @@ impl Store {
     /// A write ID (dot) can belong to only one entry. If a faulty peer uses the same dot in two entries, the
     /// entry with the smaller key keeps the write, so that all replicas make the same choice.
     fn claim<W>(&mut self, place: &Place, came: &mut Vec<W>, dot: fn(&W) -> Dot, changes: &mut Vec<Change>) {
-        let (are_several, mut met) = (came.len() > 1, BTreeSet::new());
+        let are_several = came.len() > 1;
+        let mut met = BTreeSet::new();
         came.retain(|write| {
             let dot = dot(write);
             match self.entries.place_of(dot).cloned() {

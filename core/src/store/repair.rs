@@ -94,11 +94,14 @@ impl Store {
     /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
     /// caller then responds with this store's own sync request, which lists the writers in question.
     pub(super) fn answer(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
-        let (start, theirs) = (&*question.start, self.theirs(question));
+        let start = &*question.start;
+        let theirs = self.theirs(question);
         if theirs.is_unclear {
             return None;
         }
-        let (mut lacking, mut differing, mut may_lack_purged) = (Lacking::new(), Vec::new(), false);
+        let mut lacking = Lacking::new();
+        let mut differing = Vec::new();
+        let mut may_lack_purged = false;
         for (id, seen) in theirs.seen {
             // `seen_of` includes the writes that this store has not confirmed yet. They must be sent too,
             // because they may supersede writes that the requester still has.
@@ -146,7 +149,9 @@ impl Store {
             Some(places) => Box::new(places.iter().map(|place| (*place, self.entry(place)))),
             None => Box::new(self.entries.iter_from(start)),
         };
-        let (mut bytes, mut writes, mut others) = (0, 0, Vec::<Dot>::new());
+        let mut bytes = 0;
+        let mut writes = 0;
+        let mut others = Vec::<Dot>::new();
         for (looked_at, (place, entry)) in places.enumerate() {
             let is_missed = entry.iter().any(|write| lacks(lacking, write.dot));
             let (size, more) = if is_missed {
@@ -165,7 +170,8 @@ impl Store {
                 break;
             }
             if is_too_large {
-                (page.end, page.skips) = (Some(place.as_str().into()), true);
+                page.end = Some(place.as_str().into());
+                page.skips = true;
                 break;
             }
             bytes += size;
@@ -188,7 +194,8 @@ impl Store {
     /// Returns `None` if there are so many writes that scanning all entries is as fast.
     fn find_few(&self, lacking: &Lacking, start: &str) -> Option<Set<&Place>> {
         let most = self.limits.looked_at as usize / 10;
-        let (mut places, mut looked_at) = (Vec::new(), 0);
+        let mut places = Vec::new();
+        let mut looked_at = 0;
         for (writer, runs) in lacking {
             for (first, last) in runs.iter() {
                 let dot = |sequence| Dot { writer: *writer, sequence };

@@ -173,7 +173,8 @@ impl Store {
         if let Some(only) = only {
             delta.restrict(only);
         }
-        let (mut merged, mut news) = (Merged::default(), Vec::new());
+        let mut merged = Merged::default();
+        let mut news = Vec::new();
         self.rumors.work = 0;
         for rumor in delta.rumors {
             if self.should_forward(&rumor) {

@@ -149,7 +149,8 @@ impl Serialize for Runs {
 
 impl<'de> Deserialize<'de> for Runs {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        let (mut runs, mut before) = (Vec::<(u32, u32)>::deserialize(d)?, 0_u32);
+        let mut runs = Vec::<(u32, u32)>::deserialize(d)?;
+        let mut before = 0_u32;
         for run in &mut runs {
             let (gap, more) = *run;
             // Reject an interval that touches or overlaps the previous interval. A valid encoding combines
@@ -180,7 +181,8 @@ mod tests {
         let mut rng = Rng::new(1);
         for _ in 0..300 {
             let mut draw = || {
-                let (mut runs, mut set) = (Runs::default(), BTreeSet::new());
+                let mut runs = Runs::default();
+                let mut set = BTreeSet::new();
                 for _ in 0..rng.below(8) {
                     let first = 1 + rng.below(24) as u32;
                     let last = first + rng.below(4) as u32;
@@ -189,7 +191,8 @@ mod tests {
                 }
                 (runs, set)
             };
-            let ((a, in_a), (b, in_b)) = (draw(), draw());
+            let (a, in_a) = draw();
+            let (b, in_b) = draw();
             let numbers = |runs: &Runs| -> BTreeSet<u32> { runs.iter().flat_map(|(a, b)| a..=b).collect() };
             assert_eq!(numbers(&a), in_a);
             assert!((0..40).all(|n| a.contains(n) == in_a.contains(&n)));

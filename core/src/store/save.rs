@@ -140,7 +140,8 @@ impl Store {
         let writer = if is_last { writer } else { store.next_writer(&writer) };
         store.own = store.context.id(&writer);
         store.doubt.begin(store.own, 1);
-        (store.unsaved.is_saved, store.unsaved.known) = (true, known);
+        store.unsaved.is_saved = true;
+        store.unsaved.known = known;
         Ok(store)
     }
 
@@ -170,7 +171,8 @@ impl Store {
 
     fn writer_record(&self, id: u32) -> Saved {
         let known = self.context.get(id);
-        let (key, base) = (id.to_be_bytes(), (&known.writer, &*self.seen_of(id), known.purged));
+        let key = id.to_be_bytes();
+        let base = (&known.writer, &*self.seen_of(id), known.purged);
         // If the first sync still expects writes from this writer, append their sequence numbers to the
         // record. Releases before 0.2.0 ignore these trailing bytes.
         match self.deficit.get(&id) {

@@ -49,7 +49,8 @@ impl SmallStr {
     /// The number encodes the length of the prefix that the string shares with `base`, and the next three bytes.
     /// A longer shared prefix means a smaller string (offset-value coding).
     pub(super) fn abbreviate(&self, base: Option<&Self>) -> u32 {
-        let (bytes, base) = (self.as_bytes(), base.map_or(&[][..], Self::as_bytes));
+        let bytes = self.as_bytes();
+        let base = base.map_or(&[][..], Self::as_bytes);
         let shared = bytes.iter().zip(base).take(u8::MAX.into()).take_while(|(a, b)| a == b).count();
         let next = |n: usize| bytes.get(shared + n).copied().unwrap_or(0);
         u32::from_be_bytes([u8::MAX - shared as u8, next(0), next(1), next(2)])
@@ -115,7 +116,8 @@ mod tests {
         for a in &texts {
             assert_eq!(SmallStr::new(a).as_str(), a);
             for b in &texts {
-                let (small_a, small_b) = (SmallStr::new(a), SmallStr::new(b));
+                let small_a = SmallStr::new(a);
+                let small_b = SmallStr::new(b);
                 assert_eq!((small_a.cmp(&small_b), small_a == small_b), (a.cmp(b), a == b));
             }
         }

@@ -84,7 +84,8 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
         if self.chunks[chunk].len() == CHUNK_MAX {
             self.split(chunk, order);
             if offset > CHUNK_MAX / 2 {
-                (chunk, offset) = (chunk + 1, offset - CHUNK_MAX / 2);
+                chunk += 1;
+                offset = offset - CHUNK_MAX / 2;
             }
         }
         order.rebase(&mut item, self.bounds[..chunk].last());
@@ -107,7 +108,8 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
     fn split(&mut self, chunk: usize, order: &impl Order<K, T>) {
         // Copy both halves, so that a half that never grows again has no spare capacity.
         let (left, right) = self.chunks[chunk].split_at(CHUNK_MAX / 2);
-        let (left, mut right) = (left.to_vec(), right.to_vec());
+        let left = left.to_vec();
+        let mut right = right.to_vec();
         let bound = order.key_of(right[0]);
         right.iter_mut().for_each(|item| order.rebase(item, Some(&bound)));
         self.chunks[chunk] = left;
@@ -182,10 +184,12 @@ mod tests {
     #[test]
     fn random_operations_match_btree_set() {
         let mut rng = Rng::new(1);
-        let (mut list, mut set) = (SortedList::<u64, Item>::default(), BTreeSet::new());
+        let mut list = SortedList::<u64, Item>::default();
+        let mut set = BTreeSet::new();
         for insert_percent in [90, 3, 60, 0] {
             for _ in 0..15_000 {
-                let (key, inserts) = (rng.below(3_000), rng.below(100) < insert_percent);
+                let key = rng.below(3_000);
+                let inserts = rng.below(100) < insert_percent;
                 let found = list.search(&key, &Checked);
                 let (Ok(position) | Err(position)) = found;
                 let following = list.iter_from(position).map(|item| item.0);

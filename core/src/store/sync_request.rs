@@ -174,7 +174,9 @@ impl Store {
                 || theirs.as_ref().is_some_and(differs)
                 || before.as_ref().is_some_and(|before| before.named.contains_key(&id))
         };
-        let (mut named, mut seen, mut left_out) = (Map::new(), Vec::new(), Vec::new());
+        let mut named = Map::new();
+        let mut seen = Vec::new();
+        let mut left_out = Vec::new();
         for (id, known) in self.context.iter() {
             if is_named(id, known) {
                 let between = known.seen.between(&start, None);
@@ -285,7 +287,8 @@ impl Store {
             Some((id, if room == 0 { &NOTHING } else { seen }))
         });
         let named: Map<u32, &Seen> = named.collect();
-        let (mut unseen, mut confirmed_only) = (Vec::<(u32, &Seen)>::new(), Vec::new());
+        let mut unseen = Vec::<(u32, &Seen)>::new();
+        let mut confirmed_only = Vec::new();
         for (id, known) in self.context.iter() {
             if known.seen.is_empty() && !self.doubt.is_open() {
                 continue;
@@ -325,7 +328,8 @@ impl Store {
         let ids = |is_one: &dyn Fn(&Known) -> bool| -> Set<u32> {
             self.context.iter().filter(|(_, known)| is_one(known)).map(|(id, _)| id).collect()
         };
-        (theirs.to_name, theirs.differing) = (ids(&is_to_name), ids(&differs));
+        theirs.to_name = ids(&is_to_name);
+        theirs.differing = ids(&differs);
         theirs
     }
 

@@ -108,7 +108,10 @@ impl Unconfirmed {
     /// Treats all earlier local writes as confirmed, and starts tracking new local writes from sequence
     /// number `next`.
     pub(super) fn begin(&mut self, writer: u32, next: u32) {
-        (self.writer, self.first, self.fingerprints_from, self.last) = (writer, next, next, next - 1);
+        self.writer = writer;
+        self.first = next;
+        self.fingerprints_from = next;
+        self.last = next - 1;
         self.own_until = None;
         self.fingerprints.clear();
     }
@@ -246,13 +249,15 @@ impl Store {
     /// that it differs from every peer's hash. The mismatch makes peers exchange sync requests with this
     /// node, which confirms the writes.
     pub(super) fn seen_hash(&self) -> u64 {
-        let (hash, own) = (self.context.hash(), self.doubt.has_own());
+        let hash = self.context.hash();
+        let own = self.doubt.has_own();
         if own { chain(hash, self.doubt.last.into()) } else { hash }
     }
 
     /// Returns the sequence numbers seen from writer `id`, including those of unconfirmed writes.
     pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
-        let (seen, doubt) = (&self.context.get(id).seen, &self.doubt);
+        let seen = &self.context.get(id).seen;
+        let doubt = &self.doubt;
         let dot = |sequence| Dot { writer: id, sequence };
         let ends = doubt.expiries_until.map(|_| doubt.by_clock.range(dot(0)..=dot(u32::MAX)));
         let ends = ends.into_iter().flatten().map(|(dot, _)| (dot.sequence, dot.sequence));
@@ -272,7 +277,8 @@ impl Store {
         if self.doubt.own_until.is_some_and(|until| until <= self.now) && !self.doubt.has_own() {
             self.doubt.begin(self.own, self.sequence);
         }
-        let (dot, had) = (write.dot, self.version_writes());
+        let dot = write.dot;
+        let had = self.version_writes();
         let doubt = &mut self.doubt;
         if dot.writer == doubt.writer {
             doubt.last = dot.sequence;
@@ -329,7 +335,8 @@ impl Store {
         if !self.doubt.has_own() {
             return;
         }
-        let (mut same, mut other) = (None, None::<u32>);
+        let mut same = None;
+        let mut other = None::<u32>;
         for (place, sent) in came.filter(|(_, sent)| self.doubt.is_own(sent.dot)) {
             let number = sent.dot.sequence;
             match self.doubt.fingerprints.get((number - self.doubt.fingerprints_from) as usize) {
@@ -462,7 +469,8 @@ impl Store {
     /// passed.
     pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
         let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
-        let (own, ends) = (is_due(self.doubt.own_until), is_due(self.doubt.expiries_until));
+        let own = is_due(self.doubt.own_until);
+        let ends = is_due(self.doubt.expiries_until);
         if own {
             self.settle_own(changes);
         }

@@ -141,7 +141,8 @@ impl AckWaits {
             self.restart(prefix, now);
         }
         self.last_id += 1;
-        let (id, sequence) = (AckId(self.last_id), prefix.sequence);
+        let id = AckId(self.last_id);
+        let sequence = prefix.sequence;
         self.dependencies.update(dependencies);
         let revision = self.dependencies.revision();
         self.waits.push(Wait { id, sequence, revision, count, goal: count, since: now, select_at: now });
@@ -157,7 +158,8 @@ impl AckWaits {
         self.generation = prefix.generation;
         self.peers.clear();
         for wait in &mut self.waits {
-            (wait.sequence, wait.select_at) = (prefix.sequence, now);
+            wait.sequence = prefix.sequence;
+            wait.select_at = now;
         }
     }
 
@@ -292,7 +294,8 @@ impl Request {
     /// Returns the next step, given that the peer's writes have been received up to `received`.
     pub(crate) fn respond(&mut self, received: u32, now: Instant) -> Option<Response> {
         if received >= self.lowest && self.missing.dependencies.is_empty() {
-            (self.lowest, self.repair_at) = (received.saturating_add(1), Some(now + REPAIR_AFTER));
+            self.lowest = received.saturating_add(1);
+            self.repair_at = Some(now + REPAIR_AFTER);
             return Some(Response::Ack);
         }
         self.repair_at.take_if(|at| *at <= now).map(|_| Response::Repair)

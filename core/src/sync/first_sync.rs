@@ -264,7 +264,9 @@ impl FirstSync {
 
     /// Declares the store complete, although data is missing.
     pub(crate) fn accept(&mut self) {
-        (self.compared, self.has_synced_source, self.is_confirmed) = (Compared::Staying, true, true);
+        self.compared = Compared::Staying;
+        self.has_synced_source = true;
+        self.is_confirmed = true;
     }
 
     /// Updates the state, and returns it if it has changed.
@@ -371,7 +373,8 @@ mod tests {
 
     #[test]
     fn node_is_ready_after_its_first_transfer_and_stays_ready() {
-        let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
+        let id = id();
+        let mut sync = FirstSync::new(Instant::ZERO);
         let source = peer(&id, SyncFlag::SYNCED);
         sync.on_contact(source, Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
@@ -379,7 +382,8 @@ mod tests {
         assert_eq!(state(&mut sync, PARTIAL, FIRST_CONTACT_TIMEOUT), SyncState::Syncing);
         assert!(!sync.status.is_ready);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
-        assert!(sync.status.is_ready && sync.is_finished());
+        assert!(sync.status.is_ready);
+        assert!(sync.is_finished());
         assert!(!sync.adopts(source), "later repairs set no target");
     }
 
@@ -406,7 +410,8 @@ mod tests {
     fn empty_or_starting_peer_does_not_shorten_the_initial_wait() {
         let id = id();
         for (flag, writes) in [(SyncFlag::SYNCED, 0), (SyncFlag::STARTING, 5)] {
-            let (mut sync, facts) = (matched(peer(&id, flag), writes), Facts { writes, ..JOINED });
+            let mut sync = matched(peer(&id, flag), writes);
+            let facts = Facts { writes, ..JOINED };
             assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Syncing);
             assert_eq!(state(&mut sync, facts, ALONE_MIN), SyncState::Synced);
         }
@@ -445,10 +450,12 @@ mod tests {
 
     #[test]
     fn provisional_result_is_withdrawn_by_a_later_transfer_but_readiness_is_not() {
-        let (id, mut sync) = (id(), FirstSync::new(Instant::ZERO));
+        let id = id();
+        let mut sync = FirstSync::new(Instant::ZERO);
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         sync.on_batch(peer(&id, SyncFlag::SYNCED), FIRST, 5, after(STALL_TIMEOUT));
         assert_eq!(state(&mut sync, PARTIAL, STALL_TIMEOUT), SyncState::Syncing);
-        assert!(sync.status.is_ready && !sync.is_finished());
+        assert!(sync.status.is_ready);
+        assert!(!sync.is_finished());
     }
 }

@@ -67,7 +67,8 @@ pub(crate) fn take_records(
     members: &Members,
     told: impl Fn(&Member) -> MemberUpdate,
 ) -> Vec<Record<MemberUpdate>> {
-    let (mut room, mut records) = (FRAME_BYTES, Vec::new());
+    let mut room = FRAME_BYTES;
+    let mut records = Vec::new();
     while room > 0
         && let Some((id, _)) = pending.pop_first()
     {
@@ -89,7 +90,8 @@ pub(crate) fn differences(
     mut theirs: Vec<u32>,
 ) -> (Vec<NodeId>, Vec<u32>) {
     sort(&mut theirs);
-    let (mut ours, mut missing) = (Vec::new(), Vec::new());
+    let mut ours = Vec::new();
+    let mut missing = Vec::new();
     for (hash, member) in members.within(of, parts) {
         ours.push(hash);
         if theirs.binary_search(&hash).is_err() {
@@ -119,7 +121,8 @@ mod tests {
     /// records.
     #[test]
     fn comparison_finds_missing_records_with_few_hashes() {
-        let (ours, theirs) = (list(0..1_000), list((0..1_001).filter(|n| *n != 500)));
+        let ours = list(0..1_000);
+        let theirs = list((0..1_001).filter(|n| *n != 500));
         let Compare::Parts(hashes) = List::Parts.into_message(&theirs) else {
             panic!("a long list starts with part hashes");
         };
@@ -127,7 +130,8 @@ mod tests {
         let Compare::Members { of, parts, hashes } = differing.into_message(&ours) else {
             panic!("the response has the member hashes of differing parts");
         };
-        assert!(parts.len() <= 2 && hashes.len() < 30, "{} hashes", hashes.len());
+        assert!(parts.len() <= 2, "{} hashes", hashes.len());
+        assert!(hashes.len() < 30, "{} hashes", hashes.len());
         let (missing, wanted) = differences(&theirs, usize::from(of), &parts, hashes);
         assert_eq!(missing.iter().map(|id| id.as_str().to_owned()).collect::<Vec<_>>(), ["n1000"]);
         let found: Vec<_> = ours.within(1, &[0]).filter(|(hash, _)| wanted.contains(hash)).collect();

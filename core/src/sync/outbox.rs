@@ -222,7 +222,9 @@ impl<S: State> Outbox<S> {
             || self.announce.len() > NEWS_MAX
             || self.graft.len() > NEWS_MAX;
         if overflows {
-            (self.news, self.announce, self.graft) = (None, Vec::new(), Vec::new());
+            self.news = None;
+            self.announce = Vec::new();
+            self.graft = Vec::new();
         }
         overflows
     }

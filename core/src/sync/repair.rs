@@ -114,7 +114,8 @@ impl Repairs {
     pub(crate) fn on_peer_lost(&mut self, peer: &NodeId) {
         self.under_way.take_if(|repair| repair.peer == *peer);
         if self.under_way.is_none() {
-            (self.last_batch_at, self.batch_wait) = (None, Duration::ZERO);
+            self.last_batch_at = None;
+            self.batch_wait = Duration::ZERO;
         }
     }
 
@@ -130,7 +131,8 @@ mod tests {
 
     #[test]
     fn one_peer_repairs_at_a_time_until_it_times_out() {
-        let (a, b) = (NodeId::new("a").expect("valid"), NodeId::new("b").expect("valid"));
+        let a = NodeId::new("a").expect("valid");
+        let b = NodeId::new("b").expect("valid");
         let at = |s| Instant::ZERO + Duration::from_secs(s);
         let mut repairs = Repairs::default();
         repairs.on_page(&a, Some(Progress { here: 1, there: 2 }), at(0));

@@ -212,7 +212,9 @@ impl Links {
     }
 
     fn insert(&mut self, id: LinkId, target: Option<Target>, now: Instant) {
-        let (codec, state, unsent) = (Codec::default(), LinkState::Dialing, VecDeque::new());
+        let codec = Codec::default();
+        let state = LinkState::Dialing;
+        let unsent = VecDeque::new();
         self.table.insert(
             id,
             Link {
@@ -236,7 +238,9 @@ impl Links {
         let link = self.table.get_mut(&id).filter(|link| link.peer().is_none());
         let is_known = link.is_some();
         if let Some(link) = link {
-            (link.codec, link.state, link.used_at) = (codec, LinkState::Greeting, now);
+            link.codec = codec;
+            link.state = LinkState::Greeting;
+            link.used_at = now;
         }
         is_known
     }

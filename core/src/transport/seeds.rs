@@ -29,7 +29,10 @@ pub(crate) struct Seed {
 impl Seeds {
     pub(crate) fn add(&mut self, address: Address) {
         if self.0.iter().all(|seed| seed.address != address) {
-            let (found, failures, retry_at, is_self) = (None, 0, Instant::ZERO, false);
+            let found = None;
+            let failures = 0;
+            let retry_at = Instant::ZERO;
+            let is_self = false;
             self.0.push(Seed { address, found, failures, retry_at, is_self });
         }
     }
@@ -62,7 +65,8 @@ impl Seeds {
     /// Records that a node of this cluster responded at the address.
     pub(crate) fn on_found(&mut self, address: &Address, node: &NodeId) {
         if let Some(seed) = self.seed(address) {
-            (seed.failures, seed.found) = (0, Some(node.clone()));
+            seed.failures = 0;
+            seed.found = Some(node.clone());
         }
     }
 
@@ -105,7 +109,8 @@ mod tests {
 
     #[test]
     fn seed_backoff_grows_until_a_node_responds() {
-        let (mut seeds, mut rng) = (Seeds::default(), Rng::new(1));
+        let mut seeds = Seeds::default();
+        let mut rng = Rng::new(1);
         let tuning = Tuning { jitter_percent: 0, ..Tuning::default() };
         let address = Address::new("ws://a:1/").expect("valid");
         seeds.add(address.clone());

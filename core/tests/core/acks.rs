@@ -67,7 +67,8 @@ fn cluster(others: usize, tuning: Tuning) -> (Net, Vec<String>) {
 #[test]
 fn concurrent_writes_share_one_request_and_one_acknowledgement() {
     let (mut net, _) = cluster(2, Tuning::default());
-    let (before, dials) = (sent(&net), net.dials.len());
+    let before = sent(&net);
+    let dials = net.dials.len();
     net.command("a", |engine, now| {
         for number in 0..50 {
             set(engine, &format!("k{number}"), now);
@@ -87,7 +88,8 @@ fn every_strategy_collects_the_maximum_number_of_acknowledgements() {
         write(&mut net, "k", 16);
         let (acks, took) = result(&mut net);
         assert_eq!(acks, 16, "{strategy}");
-        assert!(copies(&net, "k") >= 16 && took <= Duration::from_millis(100), "{strategy}: {took}");
+        assert!(copies(&net, "k") >= 16, "{strategy}: {took}");
+        assert!(took <= Duration::from_millis(100), "{strategy}: {took}");
     }
 }
 
@@ -195,12 +197,14 @@ fn ack_limit_decides_whether_acknowledged_writes_need_tokens() {
         let (mut net, _) = cluster(2, Tuning { limiter, ..Tuning::default() });
         net.command("a", |engine, _| engine.set_ack_limit(limit));
         let stats = |net: &Net| net.engine("a").stats().sent_total().messages;
-        let (before, tokens) = (stats(&net), net.engine("a").tokens(net.now).expect("a limit"));
+        let before = stats(&net);
+        let tokens = net.engine("a").tokens(net.now).expect("a limit");
         // No time passes, so the bucket is not refilled.
         (0..500).for_each(|number| _ = write(&mut net, &format!("k{number}"), 1));
         let done = results(&mut net).len();
         if is_limited {
-            assert!(stats(&net) - before <= u64::from(tokens) && done < 500, "{limit}: {done}");
+            assert!(stats(&net) - before <= u64::from(tokens), "{limit}: {done}");
+            assert!(done < 500, "{limit}: {done}");
             net.run(Duration::from_secs(1));
             assert_eq!(results(&mut net), vec![1; 500 - done], "{limit}: the writes are only delayed");
         } else {
@@ -213,7 +217,8 @@ fn ack_limit_decides_whether_acknowledged_writes_need_tokens() {
 fn unanswered_request_ends_the_exemption_from_the_limiter() {
     let (mut net, _) = cluster(1, Tuning::default());
     net.cut(&["a"], &["n00"]);
-    let (before, tokens) = (sent(&net), net.engine("a").tokens(net.now).expect("a limit"));
+    let before = sent(&net);
+    let tokens = net.engine("a").tokens(net.now).expect("a limit");
     (0..1_000).for_each(|number| _ = write(&mut net, &format!("k{number}"), 1));
     assert!(sent(&net) - before <= u64::from(tokens) + 1);
 }

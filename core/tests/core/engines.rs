@@ -161,7 +161,8 @@ fn simultaneous_dials_settle_on_one_link() {
     for name in ["a", "b"] {
         net.start(config(name, &[], quick), 1);
     }
-    let (a, b) = (address("a"), address("b"));
+    let a = address("a");
+    let b = address("b");
     let now = net.now;
     net.engines.get_mut(&id("a")).expect("the node is running").join(b, now);
     net.engines.get_mut(&id("b")).expect("the node is running").join(a, now);
@@ -315,7 +316,8 @@ fn duplicate_node_name_is_rejected() {
 #[test]
 fn early_timeouts_and_unknown_links_are_ignored() {
     let mut net = Net::joined(&ABC, Tuning::default());
-    let (rounds, deadline) = (net.engine("a").stats().rounds, net.engine("a").deadline());
+    let rounds = net.engine("a").stats().rounds;
+    let deadline = net.engine("a").deadline();
     for _ in 0..10 {
         net.hand("a", Input::Timeout);
     }
@@ -455,7 +457,9 @@ fn clock_far_ahead_is_reported_and_not_adopted() {
         .filter(|(_, event)| matches!(event, Event::ClockAhead { writes: 1, .. }))
         .map(|(at, _)| at.as_str())
         .collect();
-    assert!(notified.contains(&"b") && notified.contains(&"c") && !notified.contains(&"a"), "{notified:?}");
+    assert!(notified.contains(&"b"), "{notified:?}");
+    assert!(notified.contains(&"c"), "{notified:?}");
+    assert!(!notified.contains(&"a"), "{notified:?}");
     net.events.clear();
     net.command("b", |engine, now| engine.set(&key("k"), text("good"), None, now)).expect("a register");
     net.run_until("all agree", Net::agree);

@@ -98,7 +98,8 @@ impl FaultyPeer {
         let serde_json::Value::Object(fields) = fields else { panic!("no fields") };
         page.as_object_mut().expect("an object").extend(fields);
         let mut delta = json!({"rumors": []});
-        (delta["writers"], delta["page"]) = (writers, page);
+        delta["writers"] = writers;
+        delta["page"] = page;
         let mut message = json!({"delta": {"digest": null}});
         message["delta"]["delta"] = delta;
         self.send(net, message);
@@ -336,7 +337,8 @@ pub(crate) fn news(writers: &[String], rumor: serde_json::Value) -> serde_json::
 #[test]
 fn message_with_too_many_writes_is_rejected() {
     let rumors = |writes| news(&["x".into()], rumor(0, (2..writes).rev().map(|n| (0, 2 * n))));
-    assert!(is_unreadable(rumors(5_000)) && !is_unreadable(rumors(4_000)));
+    assert!(is_unreadable(rumors(5_000)));
+    assert!(!is_unreadable(rumors(4_000)));
     let mut net = two_nodes();
     for message in ["announce", "graft"] {
         let mut faulty = FaultyPeer::link(&mut net, "a");
@@ -438,6 +440,7 @@ fn oversized_response_is_not_requested_again_immediately() {
     let before = sent(&net);
     net.run(Duration::from_secs(3));
     let messages = sent(&net) - before;
-    assert!(!net.agree() && messages < 60, "{messages} messages in three seconds");
+    assert!(!net.agree(), "{messages} messages in three seconds");
+    assert!(messages < 60, "{messages} messages in three seconds");
     assert!(net.engine("b").members().is_active(&id("a")), "a responsive peer stays alive");
 }

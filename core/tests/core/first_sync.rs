@@ -21,7 +21,8 @@ fn small_batches() -> Limits {
 }
 
 fn write(net: &mut Net, name: &str, key: &str) {
-    let (key, value) = (Key::new(key).expect("a valid key"), Value::text("value").expect("a short value"));
+    let key = Key::new(key).expect("a valid key");
+    let value = Value::text("value").expect("a short value");
     net.command(name, |engine, now| engine.set(&key, value, None, now)).expect("the key is a register");
 }
 
@@ -79,7 +80,8 @@ fn paused_transfer_is_not_ready_until_the_timeout_and_then_resumes() {
 fn node_is_not_ready_while_a_long_transfer_makes_progress() {
     let mut net = filled(&["a"], paced(), 1_500);
     join(&mut net, "b", "a", paced());
-    let (started, timeout) = (net.now, Duration::from_secs(3));
+    let started = net.now;
+    let timeout = Duration::from_secs(3);
     net.command("b", |engine, _| engine.set_sync_timeout(timeout));
     while net.engine("b").state().len() < 1_500 {
         assert!(!is_ready(&net, "b"));
@@ -120,7 +122,8 @@ fn node_that_copies_a_partial_peer_inherits_its_deficit() {
     net.start(config("c", &["b"], paced()), 1);
     net.run_until("the partial nodes agree", Net::agree);
     net.run(Duration::from_secs(60));
-    assert!(!is_ready(&net, "b") && !is_ready(&net, "c"));
+    assert!(!is_ready(&net, "b"));
+    assert!(!is_ready(&net, "c"));
     net.run(STALL_TIMEOUT);
     assert_eq!([state(&net, "b"), state(&net, "c")], [SyncState::Incomplete; 2]);
     assert_eq!(net.engine("c").sync_status().progress, None, "the size of the partial store is no total");
@@ -216,7 +219,8 @@ fn cold_start_from_differing_stores_ends_synced() {
 
 #[test]
 fn node_behind_a_one_way_partition_is_ready_in_bounded_time() {
-    let (a, b) = (crate::net::id("a"), crate::net::id("b"));
+    let a = crate::net::id("a");
+    let b = crate::net::id("b");
     for cut in [(a.clone(), b.clone()), (b, a)] {
         let mut net = filled(&["a"], paced(), KEYS);
         join(&mut net, "b", "a", paced());

@@ -104,8 +104,12 @@ fn every_field_of_an_instance_replicates_in_both_codecs() {
         let mut full = instance("shop", 1);
         full.service.tags = (0..64).map(|n| (format!("{n:_>128}"), "\"v\"".repeat(n))).collect();
         let mut check = TtlCheck::new("service:shop:1");
-        (check.name, check.notes, check.deregister_after_ms) = ("TTL".into(), "notes".into(), Some(9));
-        (full.weights, full.check, full.persist) = (Some(Weights::new(7, 0)), Some(check), true);
+        check.name = "TTL".into();
+        check.notes = "notes".into();
+        check.deregister_after_ms = Some(9);
+        full.weights = Some(Weights::new(7, 0));
+        full.check = Some(check);
+        full.persist = true;
         full.checks = vec![CheckResult::new("http", Health::Degraded, "HTTP 429")];
         full.tagged_addresses = vec![TaggedAddress::new("wan", "192.0.2.1", 80)];
         full.tag_override = true;
@@ -137,7 +141,8 @@ fn hundred_nodes_with_fifty_instances_each_cause_little_traffic() {
         for (_, event) in &net.events {
             if let Event::Sent { kind, number, bytes, .. } = event {
                 let (messages, total) = kinds.entry(*kind).or_default();
-                (*messages, *total) = (*messages + 1, *total + bytes - 1 - u32::from(*number >= 128));
+                *messages += 1;
+                *total = *total + bytes - 1 - u32::from(*number >= 128);
             }
         }
         kinds
@@ -196,9 +201,12 @@ fn unchanged_heartbeat_sends_nothing_and_renews_the_ttl() {
 #[test]
 fn instance_is_deregistered_after_it_has_been_down_for_its_period() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
-    let (mut shop, mut check) = (instance("shop", 1), TtlCheck::new("ttl"));
+    let mut shop = instance("shop", 1);
+    let mut check = TtlCheck::new("ttl");
     check.deregister_after_ms = Some(10_000);
-    (shop.check, shop.service.ttl_ms, shop.service.health) = (Some(check), Some(8_000), Health::Down);
+    shop.check = Some(check);
+    shop.service.ttl_ms = Some(8_000);
+    shop.service.health = Health::Down;
     register(&mut net, "b", [shop]);
     net.run(Duration::from_secs(7));
     set_health(&mut net, "b", "shop:1", Health::Up, "");
@@ -230,7 +238,8 @@ fn maintenance_overrides_health_until_it_is_ended() {
 #[test]
 fn lists_converge_after_random_changes_losses_and_restarts() {
     for seed in 0..12 {
-        let (mut net, mut rng) = (Net::joined(&ABCDE, Tuning::default()), Rng::new(seed));
+        let mut net = Net::joined(&ABCDE, Tuning::default());
+        let mut rng = Rng::new(seed);
         for step in 0..200 {
             let [at, other] = [(); 2].map(|()| ABCDE[rng.below(5) as usize]);
             let mut shop = instance("shop", rng.below(4) as u16);
@@ -291,14 +300,18 @@ fn joining_node_receives_the_instances_of_a_member_that_is_down() {
 #[test]
 fn node_is_not_ready_until_it_has_all_instances() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
-    let (key, value) = (Key::new("k").expect("a key"), Value::text("v").expect("a value"));
+    let key = Key::new("k").expect("a key");
+    let value = Value::text("v").expect("a value");
     net.command("a", |engine, now| engine.set(&key, value, None, now)).expect("a valid write");
     register(&mut net, "b", [Service::new("plain").into()]);
     ["c", "d", "e"].iter().for_each(|at| register(&mut net, at, (0..256).map(|port| instance("shop", port))));
-    let (now, mut seed) = (net.now, net.engine("a").clone());
+    let now = net.now;
+    let mut seed = net.engine("a").clone();
     let mut joiner =
         Engine::new(config("f", &["a"], Tuning::default()), seed.state().clone(), 1, now).expect("valid");
-    let (dialled, accepted, codec) = (LinkId::Dialed(1), LinkId::Accepted(u64::MAX), Codec::Postcard);
+    let dialled = LinkId::Dialed(1);
+    let accepted = LinkId::Accepted(u64::MAX);
+    let codec = Codec::Postcard;
     let frames = |engine: &mut Engine<Store>, on: LinkId| {
         let mut frames = Vec::new();
         while let Some(output) = engine.poll() {
@@ -466,7 +479,8 @@ fn send_patch(net: &mut Net, is_browser_client: bool, ids: &[String]) {
         to: None,
     };
     let changes = Vec::from_iter(ids.iter().map(|id| json!({"put": {"id": id, "name": "forged"}})));
-    let (version, checksum) = (version + 4_096, checksum(ids));
+    let version = version + 4_096;
+    let checksum = checksum(ids);
     let patch = json!({"node": "b", "generation": 1, "since": 0, "version": version, "checksum": checksum, "changes": changes});
     let message = json!({"members": {"records": [], "compare": null}});
     let frame = json!({"number": 1, "message": message, "delivery": {"instances": {"patches": [patch]}}});

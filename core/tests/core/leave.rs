@@ -212,7 +212,8 @@ fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
     let limits = Limits { page_bytes: 500, ..Limits::default() };
     // The handoff target can request 50 batches per second.
     let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 50, reserve: 0 };
-    let (mut left_behind, count) = (Vec::new(), 2_000);
+    let mut left_behind = Vec::new();
+    let count = 2_000;
     for limit in [Duration::from_secs(30), Duration::from_millis(1_000)] {
         let mut net = Net::joined_with(&["a", "b"], Tuning { limiter, ..Tuning::default() }, limits);
         net.cut(&["a"], &["b"]);
@@ -227,10 +228,9 @@ fn long_handoff_uses_its_time_limit_and_reports_the_remainder() {
     }
     assert_eq!(left_behind[0], (0, 0), "the handoff completed");
     let (reported, missing) = left_behind[1];
-    assert!(
-        reported > 0 && reported >= missing && reported < u64::from(count),
-        "{reported} reported, {missing} missing"
-    );
+    assert!(reported > 0, "{reported} reported, {missing} missing");
+    assert!(reported >= missing, "{reported} reported, {missing} missing");
+    assert!(reported < u64::from(count), "{reported} reported, {missing} missing");
 }
 
 /// Attempts to reconnect to a member that has left must eventually stop.

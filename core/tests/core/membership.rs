@@ -57,7 +57,8 @@ fn broken_path_without_indirect_probes_causes_a_refuted_suspicion() {
     net.cut(&["a"], &["b"]);
     net.run(Duration::from_secs(120));
     assert!(was_ever(&net, "a", Status::Suspect) || was_ever(&net, "b", Status::Suspect));
-    assert!(!was_ever(&net, "a", Status::Down) && !was_ever(&net, "b", Status::Down));
+    assert!(!was_ever(&net, "a", Status::Down));
+    assert!(!was_ever(&net, "b", Status::Down));
     assert!(net.engines.values().any(|engine| engine.stats().refutations > 0));
 }
 
@@ -133,8 +134,8 @@ fn write_during_leave_is_handed_off_and_expires_on_time() {
     for strategy in [Strategy::Random, Strategy::Hybrid] {
         let mut net = Net::joined(&ABCDE, Tuning { strategy, ..Tuning::default() });
         net.command("c", |engine, now| engine.leave(now)).expect("the node is running");
-        let (key, value) =
-            (Key::new("late").expect("valid"), Value::text("words").expect("the value is valid"));
+        let key = Key::new("late").expect("valid");
+        let value = Value::text("words").expect("the value is valid");
         let ttl = Duration::from_millis(200);
         net.command("c", |engine, now| engine.set(&key, value, Some(ttl), now)).expect("the write succeeds");
         assert!(net.engine("c").state().register(&key).is_some());
@@ -313,7 +314,8 @@ fn suspension_during_a_probe_does_not_slow_failure_detection() {
 fn mass_expiry_after_suspension_does_not_slow_failure_detection() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
     for n in 0..5_000 {
-        let (key, ttl) = (Key::new(&format!("k{n}")).expect("valid"), Some(Duration::from_secs(30)));
+        let key = Key::new(&format!("k{n}")).expect("valid");
+        let ttl = Some(Duration::from_secs(30));
         net.command("a", |engine, now| {
             engine
                 .set(&key, Value::text("words").expect("the value is valid"), ttl, now)
@@ -325,7 +327,8 @@ fn mass_expiry_after_suspension_does_not_slow_failure_detection() {
     let killed_at = net.now;
     net.run_until("b is down", |net| status(net, "a", "b") == Some(Status::Down));
     let took = net.now.since(killed_at);
-    assert!(net.engine("a").state().is_empty() && took < Duration::from_secs(20), "{took:?}");
+    assert!(net.engine("a").state().is_empty(), "{took:?}");
+    assert!(took < Duration::from_secs(20), "{took:?}");
 }
 
 /// Data that was queued during the suspension is discarded, and so is any response that arrives while the
@@ -335,7 +338,8 @@ fn resumed_node_requests_missed_writes_once() {
     let tuning = Tuning { limiter: LimiterConfig::Unlimited, ..Tuning::default() };
     let mut net = Net::joined(&["a", "b"], tuning);
     net.cut(&["a"], &["b"]);
-    let (key, value) = (Key::new("k").expect("valid"), Value::text("new").expect("the value is valid"));
+    let key = Key::new("k").expect("valid");
+    let value = Value::text("new").expect("the value is valid");
     net.command("a", |engine, now| engine.set(&key, value, None, now)).expect("the write succeeds");
     net.cuts.clear();
     net.now = net.now + Duration::from_secs(5);
@@ -358,7 +362,8 @@ fn merged_clusters_keep_one_node_per_name() {
     net.run(Duration::from_secs(60));
     let refused = net.closes.iter().filter(|(_, code)| *code == CloseCode::NameTaken).count();
     let dials = net.engine("a").stats().dials - before;
-    assert!(refused > 0 && dials <= 10, "{dials} dials in a minute, {refused} links refused");
+    assert!(refused > 0, "{dials} dials in a minute, {refused} links refused");
+    assert!(dials <= 10, "{dials} dials in a minute, {refused} links refused");
     let live = ["a", "later"].into_iter().filter(|name| !net.engine(name).is_stopped());
     assert_eq!(live.count(), 1, "one node per name remains");
 }

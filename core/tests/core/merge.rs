@@ -12,7 +12,8 @@ fn start(net: &mut Net, name: &str, join: &[&str], generation: u64) {
 }
 
 fn write(net: &mut Net, name: &str) {
-    let (key, value) = (Key::new(name).expect("valid"), Value::json(&1.into()).expect("valid"));
+    let key = Key::new(name).expect("valid");
+    let value = Value::json(&1.into()).expect("valid");
     net.command(name, |engine, now| engine.set(&key, value, None, now)).expect("the write succeeds");
 }
 
@@ -33,7 +34,8 @@ fn two_clusters() -> Net {
 
 /// Starts the next generation of `old` from its store and its contacts, as a data directory does.
 fn start_from_disk(net: &mut Net, old: &Engine<Store>, join: &[&str]) {
-    let (name, generation) = (old.id().as_str(), Generation(old.config().generation.0 + 1));
+    let name = old.id().as_str();
+    let generation = Generation(old.config().generation.0 + 1);
     let store = Store::unmarshal(&old.state().marshal(), Writer { node: id(name), generation });
     let config = EngineConfig { generation, ..config(name, join, Tuning::default()) };
     let mut engine = Engine::new(config, store.expect("a valid store"), 1, net.now).expect("valid");
@@ -130,7 +132,8 @@ fn healed_partition_is_not_reported() {
 #[test]
 fn rolling_restart_is_not_reported() {
     for has_disk in [false, true] {
-        let (mut net, names) = (Net::empty(), ["a", "b", "c"]);
+        let mut net = Net::empty();
+        let names = ["a", "b", "c"];
         add_cluster(&mut net, &["c", "a", "b"]);
         for name in names {
             let (old, _) = net.copy(name);
@@ -165,7 +168,8 @@ fn cold_start_from_disks_with_disjoint_writers_is_not_reported() {
 
 #[test]
 fn cold_start_that_first_forms_two_groups_is_not_reported() {
-    let (mut net, names) = (Net::empty(), ["a", "b", "c", "d"]);
+    let mut net = Net::empty();
+    let names = ["a", "b", "c", "d"];
     net.cut(&names[..2], &names[2..]);
     for name in names {
         start(&mut net, name, &names, 1);

@@ -126,7 +126,8 @@ fn pruning_and_grafting_work_with_text_state() {
     write(&mut net, "once");
     net.run(Duration::from_secs(1));
     assert_eq!(sent(&net, MessageKind::Rumor) - before, 11);
-    let (mut cuts, before) = (0, sent(&net, MessageKind::Graft));
+    let mut cuts = 0;
+    let before = sent(&net, MessageKind::Graft);
     for other in NAMES.into_iter().filter(|other| *other != "c") {
         net.cut(&["c"], &[other]);
         cuts += 1;

@@ -45,7 +45,8 @@ fn partition_heals_after_both_sides_purged_each_other() {
     net.cut(&["a", "b"], &["c", "d"]);
     purge(&mut net, "c", &["a", "b"]);
     purge(&mut net, "a", &["c", "d"]);
-    let (key, value) = (Key::new("k").expect("valid"), Value::json(&1.into()).expect("valid"));
+    let key = Key::new("k").expect("valid");
+    let value = Value::json(&1.into()).expect("valid");
     net.command("a", |engine, now| engine.set(&key, value.clone(), None, now)).expect("the write succeeds");
 
     net.cuts.clear();

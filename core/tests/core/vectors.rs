@@ -60,9 +60,11 @@ fn counts_zero(clock: &Value) -> bool {
 
 #[test]
 fn version_vector_compare_and_merge_match_riak_core() {
-    let (mut compared, mut zeros) = (0, 0);
+    let mut compared = 0;
+    let mut zeros = 0;
     for line in lines(include_str!("../vectors/vclock.jsonl")) {
-        let (a, b) = (vector(&line["a"]), vector(&line["b"]));
+        let a = vector(&line["a"]);
+        let b = vector(&line["b"]);
         if counts_zero(&line["a"]) || counts_zero(&line["b"]) {
             assert_eq!(vector(&line["merge_ab"]), vector(&line["merge_ba"]));
             assert!(a.iter().chain(b.iter()).all(|(_, count)| count > 0));
@@ -80,7 +82,8 @@ fn version_vector_compare_and_merge_match_riak_core() {
         assert_eq!(a.covers(&b), line["a_descends_b"].as_bool().expect("a flag"), "{line}");
         assert_eq!(b.covers(&a), line["b_descends_a"].as_bool().expect("a flag"), "{line}");
         assert_eq!(a.hash() == b.hash(), expected == Comparison::Equal, "{line}");
-        let (mut ab, mut ba) = (a.clone(), b.clone());
+        let mut ab = a.clone();
+        let mut ba = b.clone();
         ab.merge(&b);
         ba.merge(&a);
         assert_eq!(ab, vector(&line["merge_ab"]), "{line}");
@@ -110,7 +113,8 @@ fn version_vector_increment_matches_riak_core() {
 fn version_vector_keeps_entries_that_riak_core_prunes() {
     let mut pruned = 0;
     for line in lines(include_str!("../vectors/vclock_prune.jsonl")) {
-        let (full, mut rest) = (vector(&line["vclock"]), vector(&line["result"]));
+        let full = vector(&line["vclock"]);
+        let mut rest = vector(&line["result"]);
         let lost = full.iter().count() - rest.iter().count();
         let expected = if lost == 0 { Comparison::Equal } else { Comparison::Newer };
         assert_eq!(full.compare(&rest), expected, "{line}");

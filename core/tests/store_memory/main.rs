@@ -27,7 +27,9 @@ fn store(name: &str) -> Store {
 /// freed memory by at most a fifth.
 #[track_caller]
 fn assert_size(store: Store, bytes_per_key: usize, case: &str) {
-    let (keys, estimate, before) = (store.len(), store.memory(), MEMORY.current_usage());
+    let keys = store.len();
+    let estimate = store.memory();
+    let before = MEMORY.current_usage();
     drop(store);
     let allocated = before - MEMORY.current_usage();
     let report = format!("{case}: {} bytes per key, estimated {}", allocated / keys, estimate / keys);

@@ -17,12 +17,14 @@ fn write(store: &mut Store, dice: &mut Rng) {
 #[test]
 fn commits_survive_a_power_failure_at_any_point() {
     for seed in seeds(60) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         let mut committed = None;
         for life in 1..8 {
             let opened = open(medium.clone(), "a", life).expect("open the disk");
             assert_eq!(opened.set_aside, None, "seed {seed}, life {life}");
-            let (mut disk, mut store) = (opened.disk, opened.store);
+            let mut disk = opened.disk;
+            let mut store = opened.store;
             if let Some((before, under_way)) = committed {
                 let version = store.version();
                 assert!(version == before || version == under_way, "seed {seed}, life {life}");
@@ -45,11 +47,13 @@ fn commits_survive_a_power_failure_at_any_point() {
 #[test]
 fn commits_survive_a_killed_process() {
     for seed in seeds(20) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         for life in 1..5 {
             let opened = open(medium.clone(), "a", life).expect("open the disk");
             assert_eq!((read(&opened.store, "life"), opened.set_aside), ((life > 1).then(|| life - 1), None));
-            let (mut disk, mut store) = (opened.disk, opened.store);
+            let mut disk = opened.disk;
+            let mut store = opened.store;
             write(&mut store, &mut dice);
             set(&mut store, "life", life);
             disk.commit(store.save(), &[]).expect("the commit succeeds");
@@ -64,9 +68,11 @@ fn commits_survive_a_killed_process() {
 fn flipped_bit_is_detected_or_harmless() {
     let mut found = 0;
     for seed in seeds(200) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         let opened = open(medium.clone(), "a", 1).expect("a new disk");
-        let (mut disk, mut store) = (opened.disk, opened.store);
+        let mut disk = opened.disk;
+        let mut store = opened.store;
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect("the commit succeeds");
         drop(disk);
@@ -87,9 +93,11 @@ fn flipped_bit_is_detected_or_harmless() {
 fn running_node_recovers_from_a_flipped_bit() {
     let mut lost = 0;
     for seed in seeds(100) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         let opened = open(medium.clone(), "a", 1).expect("a new disk");
-        let (mut disk, mut store) = (opened.disk, opened.store);
+        let mut disk = opened.disk;
+        let mut store = opened.store;
         for _ in 0..10 {
             write(&mut store, &mut dice);
             if let Err(error) = disk.commit(store.save(), &[]) {
@@ -111,9 +119,11 @@ fn running_node_recovers_from_a_flipped_bit() {
 #[test]
 fn failed_commits_are_written_once_space_is_available() {
     for seed in seeds(20) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         let opened = open(medium.clone(), "a", 1).expect("a new disk");
-        let (mut disk, mut store) = (opened.disk, opened.store);
+        let mut disk = opened.disk;
+        let mut store = opened.store;
         write(&mut store, &mut dice);
         disk.commit(store.save(), &[]).expect("the commit succeeds");
         medium.limit_space(medium.len());
@@ -139,9 +149,11 @@ fn failed_commits_are_written_once_space_is_available() {
 #[test]
 fn disk_that_ignores_syncs_yields_an_earlier_state() {
     for seed in seeds(60) {
-        let (mut dice, medium) = (Rng::new(seed), FaultyDisk::new(seed));
+        let mut dice = Rng::new(seed);
+        let medium = FaultyDisk::new(seed);
         let opened = open(medium.clone(), "a", 1).expect("a new disk");
-        let (mut disk, mut store) = (opened.disk, opened.store);
+        let mut disk = opened.disk;
+        let mut store = opened.store;
         let mut versions = vec![store.version()];
         medium.be_lazy(500_000);
         for _ in 0..10 {
@@ -161,7 +173,8 @@ fn disk_that_ignores_syncs_yields_an_earlier_state() {
 fn old_copy_of_a_disk_opens() {
     let medium = FaultyDisk::new(1);
     let opened = open(medium.clone(), "a", 1).expect("a new disk");
-    let (mut disk, mut store) = (opened.disk, opened.store);
+    let mut disk = opened.disk;
+    let mut store = opened.store;
     set(&mut store, "k", 1);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     let copy = medium.copy();
@@ -178,7 +191,8 @@ fn old_copy_of_a_disk_opens() {
 fn cloned_disk_counts_no_increment_twice() {
     let medium = FaultyDisk::new(1);
     let opened = open(medium.clone(), "a", 1).expect("a new disk");
-    let (mut disk, mut store) = (opened.disk, opened.store);
+    let mut disk = opened.disk;
+    let mut store = opened.store;
     increment(&mut store, 1);
     disk.commit(store.save(), &[]).expect("the commit succeeds");
     increment(&mut store, 10);

@@ -41,7 +41,10 @@ impl FaultyDisk {
     pub(crate) fn new(seed: u64) -> Self {
         let (file, flushed, unflushed) = Default::default();
         let dice = Rng::new(seed);
-        let (fuse, space, lazy_ppm, set_aside) = (None, usize::MAX, 0, 0);
+        let fuse = None;
+        let space = usize::MAX;
+        let lazy_ppm = 0;
+        let set_aside = 0;
         Self(Arc::new(Mutex::new(State { dice, file, flushed, unflushed, fuse, space, lazy_ppm, set_aside })))
     }
 
@@ -86,7 +89,9 @@ impl FaultyDisk {
                 }
             }
         }
-        (state.file, state.flushed, state.fuse) = (left.clone(), left, None);
+        state.file = left.clone();
+        state.flushed = left;
+        state.fuse = None;
     }
 
     /// Simulates killing the process: further writes fail, but earlier writes are kept.
@@ -117,7 +122,8 @@ impl FaultyDisk {
     /// Replaces the content of the file with an earlier copy.
     pub(crate) fn restore(&self, copy: Vec<u8>) {
         let state = &mut *self.state();
-        (state.file, state.flushed) = (copy.clone(), copy);
+        state.file = copy.clone();
+        state.flushed = copy;
         state.unflushed.clear();
     }
 }
@@ -151,7 +157,8 @@ impl StorageBackend for FaultyDisk {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let (state, offset) = (self.state(), offset as usize);
+        let state = self.state();
+        let offset = offset as usize;
         let bytes =
             state.file.get(offset..offset + out.len()).ok_or(io::Error::from(ErrorKind::UnexpectedEof))?;
         out.copy_from_slice(bytes);

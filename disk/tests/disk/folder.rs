@@ -20,7 +20,8 @@ fn take(path: &Path) -> Folder {
 fn reopening_returns_committed_data_and_contacts() {
     let path = place("comes-back");
     let mut opened = open(take(&path), "a", 1).expect("a new directory");
-    assert!(opened.store.is_empty() && opened.contacts.is_empty());
+    assert!(opened.store.is_empty());
+    assert!(opened.contacts.is_empty());
     set(&mut opened.store, "k", 1);
     opened.disk.commit(opened.store.save(), &[address("b")]).expect("the commit succeeds");
     set(&mut opened.store, "never committed", 1);

@@ -154,7 +154,8 @@ fn aggregate(checks: &[Value]) -> &'static str {
 
 /// Returns this node's address once it is ready. Clients request the leader to find out whether the store is usable.
 pub(super) fn leader(node: &NodeHandle) -> Option<String> {
-    let (host, port) = (node.address().host(), port(node.address()));
+    let host = node.address().host();
+    let port = port(node.address());
     let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
     node.is_gate_open().then_some(address)
 }

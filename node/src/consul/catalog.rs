@@ -44,7 +44,8 @@ pub(super) fn service(cluster: &Cluster<'_>, name: &str) -> Value {
 }
 
 fn flatten(instance: &Instance<'_>) -> Value {
-    let (node, service) = (instance.node.json(), instance.service());
+    let node = instance.node.json();
+    let service = instance.service();
     let mut flat = json!({
         "ID": node["ID"],
         "Node": node["Node"],

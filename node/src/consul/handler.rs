@@ -46,7 +46,9 @@ impl Handler {
         let (mut head, body) = request.into_parts();
         let outcome = self.dispatch(&mut head, body).await;
         // Log only the path, because the query string can contain a token.
-        let (metrics, method, path) = (&self.context.metrics, &head.method, head.uri.path());
+        let metrics = &self.context.metrics;
+        let method = &head.method;
+        let path = head.uri.path();
         if let Err(Error { feature: Some(feature), text, .. }) = &outcome {
             metrics.unsupported.with_label_values(&[feature]).inc();
             warn_once!(target: "rumormill_node::consul", "consul", feature, feature, %method, path, "rejected a Consul API request: {text}");
@@ -60,7 +62,8 @@ impl Handler {
 
     async fn dispatch(&self, head: &mut Parts, body: Body) -> Result<Response, Error> {
         let context = &*self.context;
-        let (route, params) = (Route::parse(head.uri.path()), Params::parse(&head.uri)?);
+        let route = Route::parse(head.uri.path());
+        let params = Params::parse(&head.uri)?;
         move_token(head, &params)?;
         let role = if head.method.is_safe() { Role::Read } else { Role::Write };
         let need = route.as_ref().map_or(Need::Nothing, Route::need);

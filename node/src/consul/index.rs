@@ -110,7 +110,8 @@ mod tests {
         let mut index = Index::first(u32::MAX);
         for change in 1..STEP_MAX as u32 {
             let next = index.next(u32::MAX - change);
-            assert!(next.get() > index.get() && next.get() < 100_000_000_000_000);
+            assert!(next.get() > index.get());
+            assert!(next.get() < 100_000_000_000_000);
             assert_eq!(Index::parse(&next.get().to_string()), Ok(Some(next)));
             index = next;
         }

@@ -187,7 +187,8 @@ async fn serve_udp(socket: &udp::Socket, responder: &Responder) {
 }
 
 async fn serve_tcp(listener: &TcpListener, responder: &Arc<Responder>) {
-    let (mut tasks, mut open) = (JoinSet::new(), VecDeque::<AbortHandle>::new());
+    let mut tasks = JoinSet::new();
+    let mut open = VecDeque::<AbortHandle>::new();
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(ERROR_PAUSE).await;

@@ -56,7 +56,8 @@ pub(super) async fn open(
     handshake_turns: &tokio::sync::Mutex<()>,
 ) -> io::Result<(Stream, Extensions)> {
     let opening = async {
-        let (mut first, mut extensions) = ([0], Extensions::new());
+        let mut first = [0];
+        let mut extensions = Extensions::new();
         if lock.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
             return Ok((Box::new(stream) as Stream, extensions));
         }
@@ -226,7 +227,8 @@ impl From<Invalidated> for Failure {
 
 /// Authenticates a request by its key proof. Returns `None` if it carries no proof.
 fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusal>> {
-    let (binding, offer) = (request.extensions.get::<Binding>()?, request.headers.get(KEY)?);
+    let binding = request.extensions.get::<Binding>()?;
+    let offer = request.headers.get(KEY)?;
     let Some((proof, credential)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };
     // A node that proxies a request sends the original client's role and is limited to that role.
     let role = request.headers.get(ROLE).and_then(|role| role.to_str().ok()?.parse().ok());

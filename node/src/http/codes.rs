@@ -68,7 +68,8 @@ mod tests {
 
     #[test]
     fn code_is_single_use_and_expires() {
-        let (codes, now) = (Codes::default(), Duration::from_secs(1));
+        let codes = Codes::default();
+        let now = Duration::from_secs(1);
         let code = codes.make(Claims::new(Role::Read), CODE_LIFETIME, now);
         assert_eq!(codes.take("rmc1.other", now), None);
         assert_eq!(codes.take(&code, now), Some(Claims::new(Role::Read)));

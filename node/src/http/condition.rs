@@ -152,7 +152,8 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure>
 /// Parses a non-empty list of entity tags such as `"a", W/"b"` (RFC 9110, sections 8.8.3 and 5.6.1).
 fn listed(text: &str) -> Option<Vec<Tag>> {
     let between = |c: char| c == ',' || c.is_ascii_whitespace();
-    let (mut tags, mut rest) = (Vec::new(), text.trim_matches(between));
+    let mut tags = Vec::new();
+    let mut rest = text.trim_matches(between);
     while !rest.is_empty() {
         let strong = rest.strip_prefix("W/");
         let (version, after) = strong.unwrap_or(rest).strip_prefix('"')?.split_once('"')?;

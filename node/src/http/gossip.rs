@@ -47,8 +47,9 @@ async fn gossip(
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
     }
     let codec = Codec::ALL[upgrade.chosen];
-    let (remote, credential, has_key) =
-        (upgrade.remote(), upgrade.credential(), upgrade.permissions().has_key);
+    let remote = upgrade.remote();
+    let credential = upgrade.credential();
+    let has_key = upgrade.permissions().has_key;
     // Browsers always send `Origin`, and nodes never do.
     let is_guest = is_page || !has_key;
     if !is_guest && binding.is_some_and(|binding| !binding.is_certified()) {

@@ -40,10 +40,12 @@ fn render(
     log_lines_dropped: Option<u64>,
 ) -> prometheus::Result<String> {
     let page = Page(Registry::new());
-    let (engine, stats) = (&driver.engine, driver.stats());
+    let engine = &driver.engine;
+    let stats = driver.stats();
     let directions = |tally: fn(Tally) -> u64| {
         MessageKind::ALL.into_iter().flat_map(move |kind| {
-            let (sent, received) = (tally(stats.sent(kind)), tally(stats.received(kind)));
+            let sent = tally(stats.sent(kind));
+            let received = tally(stats.received(kind));
             [([kind.as_str(), "sent"], sent), ([kind.as_str(), "received"], received)]
         })
     };
@@ -198,7 +200,8 @@ struct Page(Registry);
 impl Page {
     /// Adds the store's limits and its usage of them.
     fn capacity(&self, driver: &StoreDriver) -> prometheus::Result<()> {
-        let (capacity, store) = (&driver.capacity, driver.engine.state());
+        let capacity = &driver.capacity;
+        let store = driver.engine.state();
         let view = capacity.view(store);
         self.gauge("store_bytes_max", "Limit on the total size of keys and values.", view.bytes_max)?;
         self.gauge(

@@ -163,7 +163,8 @@ async fn serve(
     };
     let mut socket = observer.socket;
     if let CloseReason::NodeStops = end {
-        let (node, reason) = (observer.node.id().clone(), "the node is stopping".to_owned());
+        let node = observer.node.id().clone();
+        let reason = "the node is stopping".to_owned();
         let goodbye = socket.feed(encode(&ServerMessage::Goodbye { node, reason }));
         // The observer may already have disconnected.
         let _ = timeout(crate::net::link::CLOSE_TIMEOUT, goodbye).await;
@@ -372,7 +373,8 @@ impl Observer {
 
     async fn send_trace(&mut self) -> Result<(), CloseReason> {
         loop {
-            let (mut records, mut dropped) = (Vec::new(), 0);
+            let mut records = Vec::new();
+            let mut dropped = 0;
             while records.len() < TRACE_BATCH_MAX {
                 match self.trace.try_recv() {
                     Ok(record) => records.push(record),
@@ -381,7 +383,8 @@ impl Observer {
                     Err(TryRecvError::Lagged(missed)) if records.is_empty() => dropped += missed,
                     Err(TryRecvError::Lagged(missed)) => {
                         self.send_records(records, dropped).await?;
-                        (records, dropped) = (Vec::new(), missed);
+                        records = Vec::new();
+                        dropped = missed;
                     }
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
                 }
@@ -527,7 +530,8 @@ async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
 
 /// Executes an observer's write command.
 async fn answer(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Duration>) -> Reply {
-    let (key, kind) = (ask.key(), ask.kind());
+    let key = ask.key();
+    let kind = ask.kind();
     let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
     let changed = match written.await {
         Ok((changed, _)) => changed,

@@ -258,7 +258,8 @@ impl Access {
     /// requests may omit it.
     fn host(&self, request: &Parts) -> Result<Option<(Host, Option<u16>)>, Refusal> {
         let mut hosts = request.headers.get_all(header::HOST).iter();
-        let (first, second) = (hosts.next(), hosts.next());
+        let first = hosts.next();
+        let second = hosts.next();
         let text = match (request.uri.authority(), first) {
             _ if second.is_some() => return Err(Refusal::Host),
             // The authority in the request line takes precedence (RFC 9112, section 3.2.2).
@@ -638,10 +639,8 @@ mod tests {
             "http://*.a",
         ] {
             let error = origin(text).expect_err(text);
-            assert!(
-                error.starts_with(&format!("'{text}' is not a valid origin"))
-                    && error.contains("https://gossip.example")
-            );
+            assert!(error.starts_with(&format!("'{text}' is not a valid origin")));
+            assert!(error.contains("https://gossip.example"));
         }
         for text in ["", ".", "*", "http://a", "a:80", "a b", "b\u{fc}cher.example"] {
             assert!(text.parse::<HostName>().is_err(), "{text}");

@@ -65,7 +65,8 @@ fn group(instance: &InstanceView, catalog: &Catalog) -> Option<TargetGroup> {
     let member = catalog.member(&instance.node).filter(|member| member.status != Status::Left)?;
     let InstanceView { node, id, name, health, address, port, tags, labels: list, .. } =
         usable_instance(instance)?;
-    let (host, port) = (address?, port?);
+    let host = address?;
+    let port = port?;
     let target = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
     let mut labels = BTreeMap::new();
     let mut add = |name: &str, value: &str| {

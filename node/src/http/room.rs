@@ -55,7 +55,8 @@ impl Room {
             let (socket, _) = gossip::routes(node.0.acceptor.clone()).into_parts();
             inside = inside.nest(&format!("/{number}"), socket);
         }
-        let (files, name) = (first.0.page.clone().map_or(Page::BuiltIn, Page::Folder), status.node);
+        let files = first.0.page.clone().map_or(Page::BuiltIn, Page::Folder);
+        let name = status.node;
         let file = async move |request: Request| {
             let (head, _) = request.into_parts();
             let mut response = files.serve(name, head.uri.path(), &head.headers).await;

@@ -235,7 +235,9 @@ impl Events {
             return None;
         }
         self.changed += 1;
-        let (number, key, from) = (self.changed, key.clone(), from.clone());
+        let number = self.changed;
+        let key = key.clone();
+        let from = from.clone();
         let change = Change { number, key, kind: *kind, at: now, from };
         if self.changes.len() == CHANGES_MAX {
             self.changes.pop_front();

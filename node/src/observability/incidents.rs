@@ -249,7 +249,8 @@ impl Incidents {
             // A restarted node has no services until it publishes them again.
             let is_restart = open.generation != run.generation && (service.is_none() || state == WITHDRAWN);
             let then = if is_restart { "restarted" } else { state };
-            (open.until_us, open.then) = (Some(now.as_micros()), Some(then.to_owned()));
+            open.until_us = Some(now.as_micros());
+            open.then = Some(then.to_owned());
         }
         if is_trouble {
             self.begin(subject, state, &run, now);
@@ -289,7 +290,8 @@ mod tests {
 
     #[test]
     fn browser_client_has_no_incidents() {
-        let (mut incidents, id) = (Incidents::default(), NodeId::new("tab").expect("valid"));
+        let mut incidents = Incidents::default();
+        let id = NodeId::new("tab").expect("valid");
         let member = Member::new(id.clone(), Generation(1), Status::Down, None);
         let event = Event::Member {
             id,
@@ -307,7 +309,8 @@ mod tests {
 
     /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
     fn play(incidents: &mut Incidents, name: &str, course: &[(u64, Status)]) {
-        let (id, mut was) = (NodeId::new(name).expect("valid"), None);
+        let id = NodeId::new(name).expect("valid");
+        let mut was = None;
         for (at, (run, status)) in (0..).zip(course) {
             let member = Member::new(id.clone(), Generation(*run), *status, address());
             let event = Event::Member {
@@ -376,7 +379,8 @@ mod tests {
 
     #[test]
     fn member_incident_names_the_services_of_the_generation_that_failed() {
-        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut incidents = Incidents::default();
+        let id = NodeId::new("c").expect("valid");
         let mut update = |generation, status, service: &str, is_member_event| {
             let mut member = Member::new(id.clone(), Generation(generation), status, address());
             member.metadata.services = [Service::new(service)].into();
@@ -408,7 +412,8 @@ mod tests {
 
     #[test]
     fn merge_incident_is_open_for_an_hour() {
-        let (mut incidents, members) = (Incidents::default(), Members::default());
+        let mut incidents = Incidents::default();
+        let members = Members::default();
         let [via, peer] = ["c", "b"].map(|name| NodeId::new(name).expect("valid"));
         incidents.on_merge(&via, &peer, &members, Instant::ZERO);
         for (after_s, then) in [(3_599, None), (3_600, Some("expired"))] {
@@ -441,7 +446,8 @@ mod tests {
     #[test]
     fn incident_of_an_unknown_service_may_have_begun_earlier() {
         use {Health::*, Status::Alive};
-        let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut incidents = Incidents::default();
+        let node = NodeId::new("c").expect("valid");
         for (status, health) in
             [(Alive, Down), (Alive, Up), (Alive, Down), (Status::Down, Down), (Alive, Down)]
         {
@@ -460,9 +466,11 @@ mod tests {
 
     #[test]
     fn failure_before_a_successful_link_is_not_the_reason() {
-        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut incidents = Incidents::default();
+        let id = NodeId::new("c").expect("valid");
         let member = Member::new(id.clone(), Generation(1), Status::Suspect, address());
-        let (incarnation, status) = (member.incarnation, member.status);
+        let incarnation = member.incarnation;
+        let status = member.status;
         let members = [member].into_iter().collect();
         for event in [
             Event::LinkDown { peer: Some(id.clone()), code: None, reason: "refused".into() },
@@ -476,7 +484,8 @@ mod tests {
 
     #[test]
     fn restart_is_not_reported_as_a_withdrawal() {
-        let (mut incidents, node) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut incidents = Incidents::default();
+        let node = NodeId::new("c").expect("valid");
         for (run, health) in [(1, Some(Health::Down)), (2, None), (2, Some(Health::Down)), (2, None)] {
             let members =
                 [Member::new(node.clone(), Generation(run), Status::Alive, address())].into_iter().collect();
@@ -489,9 +498,11 @@ mod tests {
 
     #[test]
     fn brief_member_outage_opens_no_service_incident() {
-        let (mut incidents, id) = (Incidents::default(), NodeId::new("c").expect("valid"));
+        let mut incidents = Incidents::default();
+        let id = NodeId::new("c").expect("valid");
         let back = Member::new(id.clone(), Generation(2), Status::Alive, address());
-        let (incarnation, members) = (back.incarnation, [back].into_iter().collect());
+        let incarnation = back.incarnation;
+        let members = [back].into_iter().collect();
         for event in [
             Event::Member { id: id.clone(), incarnation, status: Status::Down, was: Some(Status::Suspect) },
             Event::Service { node: id, name: "web".into(), health: Some(Health::Down), reason: "".into() },

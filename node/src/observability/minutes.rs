@@ -62,7 +62,8 @@ impl Minutes {
         if now < self.ends_at {
             return;
         }
-        let (counts, before) = (Counts::of(engine), self.before);
+        let counts = Counts::of(engine);
+        let before = self.before;
         if self.kept.len() == KEPT_MAX {
             self.kept.pop_front();
         }
@@ -78,7 +79,8 @@ impl Minutes {
             keys: engine.state().len() as u64,
             store_bytes: engine.state().bytes() as u64,
         });
-        (self.before, self.ends_at) = (counts, now + MINUTE);
+        self.before = counts;
+        self.ends_at = now + MINUTE;
     }
 
     /// Returns the history, oldest first.
@@ -96,7 +98,8 @@ mod tests {
     #[test]
     fn history_keeps_one_day_of_per_minute_deltas() {
         let id = NodeId::new("a").expect("valid");
-        let (store, begun) = (Store::new(id.clone(), Generation(1)), Instant::from_micros(1_000_000));
+        let store = Store::new(id.clone(), Generation(1));
+        let begun = Instant::from_micros(1_000_000);
         let mut engine = Engine::new(EngineConfig::new("test", id), store, 1, begun).expect("valid");
         let mut minutes = Minutes::new(&engine, begun);
         minutes.tick(&engine, begun + Duration::from_secs(59));

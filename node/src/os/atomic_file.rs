@@ -108,7 +108,8 @@ fn copy_attributes(old: &Path, new: &File) -> io::Result<()> {
     /// The kernel's limit for both a value and the list of names.
     const BYTES_MAX: usize = 64 * 1024;
 
-    let (mut names, mut value) = (vec![0; BYTES_MAX], vec![0; BYTES_MAX]);
+    let mut names = vec![0; BYTES_MAX];
+    let mut value = vec![0; BYTES_MAX];
     // Some file systems have no extended attributes.
     let Ok(length) = listxattr(old, &mut names[..]) else { return Ok(()) };
     // The new file may have inherited a list from its directory.

@@ -37,7 +37,8 @@ fn directories(mount: &str, cgroups: &str) -> Option<Vec<PathBuf>> {
     // The format is `ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS... - TYPE SOURCE SUPER_OPTIONS`.
     let (mount, file_system) = mount.split_once(" - ")?;
     let mut fields = mount.split(' ').skip(3).map(unescape);
-    let (root, mount_point) = (fields.next()?, fields.next()?);
+    let root = fields.next()?;
+    let mount_point = fields.next()?;
     let controller = match file_system.split(' ').collect::<Vec<_>>()[..] {
         ["cgroup2", ..] => "",
         ["cgroup", _, options] if options.split(',').any(|option| option == "memory") => "memory",

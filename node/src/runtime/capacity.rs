@@ -71,7 +71,8 @@ impl Capacity {
 
     /// Decides whether a client write is accepted. `growth` is called only if the store has reached a limit.
     pub(crate) fn admit(&mut self, store: &Store, growth: impl FnOnce() -> Growth) -> Result<(), Exceeded> {
-        let (bytes, memory) = (store.bytes(), store.memory() as u64);
+        let bytes = store.bytes();
+        let memory = store.memory() as u64;
         let over_memory = |limit| Exceeded::Memory { memory, limit };
         let exceeded = match self.memory_max {
             _ if bytes as u64 >= self.bytes_max => Exceeded::Bytes { bytes },
@@ -115,7 +116,8 @@ impl Capacity {
     /// Logs when the store becomes nearly full or full, and when it has free capacity again.
     pub(crate) fn log_changes(&mut self, node: &NodeId, store: &Store) {
         let (ratio, limit) = self.usage(store);
-        let (level, used_percent) = (level(ratio), (ratio * 100.0) as u32);
+        let level = level(ratio);
+        let used_percent = (ratio * 100.0) as u32;
         if level > self.logged {
             let state = if level == CapacityLevel::Full {
                 "full and rejects writes that would grow it"

@@ -50,7 +50,8 @@ impl Clock {
     /// has no valid clock header.
     pub(crate) fn compare(&self, answer: &HeaderMap, asked: Instant) -> Option<i64> {
         let told: i64 = answer.get(CLOCK)?.to_str().ok()?.parse().ok()?;
-        let (asked, now) = (asked.as_micros(), self.now().as_micros());
+        let asked = asked.as_micros();
+        let now = self.now().as_micros();
         Some(told.saturating_sub(asked.midpoint(now).cast_signed()))
     }
 

@@ -178,7 +178,8 @@ impl CommitTask {
         saved: SavedInstances,
         Pace { every, changes_max }: Pace,
     ) -> (Self, DiskWatch) {
-        let (taken, wanted) = (Arc::new(AtomicU64::new(0)), Arc::new(Notify::new()));
+        let taken = Arc::new(AtomicU64::new(0));
+        let wanted = Arc::new(Notify::new());
         let (progress, watched) = watch::channel(Progress::default());
         let watch = DiskWatch {
             taken: taken.clone(),

@@ -448,7 +448,9 @@ where
         let (commands, mut inbox) = link::commands();
         self.links.insert(link, LinkHandle { commands, remote: address.to_string() });
         let wire = self.faults.as_ref().and_then(|faults| faults.wire(self.engine.id(), address.as_str()));
-        let (reports, proofs, clock) = (self.reports.clone(), self.proofs.clone(), self.clock);
+        let reports = self.reports.clone();
+        let proofs = self.proofs.clone();
+        let clock = self.clock;
         let own = self.engine.members().member(self.engine.id()).and_then(|own| own.address.clone());
         let span =
             debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %address);

@@ -38,14 +38,18 @@ pub(crate) fn extended_status(driver: &StoreDriver) -> ExtendedStatus {
 
 /// Returns the node's status.
 pub(crate) fn status(driver: &StoreDriver) -> StatusView {
-    let (engine, clock) = (&driver.engine, &driver.clock);
-    let (config, stats, now) = (engine.config(), engine.stats(), clock.now());
+    let engine = &driver.engine;
+    let clock = &driver.clock;
+    let config = engine.config();
+    let stats = engine.stats();
+    let now = clock.now();
     let own = engine.members().member(engine.id());
     let mut members = BTreeMap::new();
     for member in engine.members().iter() {
         *members.entry(member.status).or_default() += 1;
     }
-    let (sent, received) = (stats.sent_total(), stats.received_total());
+    let sent = stats.sent_total();
+    let received = stats.received_total();
     let certificate_ends = driver.proofs.as_ref().and_then(|proofs| proofs.tls().ends());
     StatusView {
         node: config.id.clone(),

@@ -129,7 +129,8 @@ impl ManualCluster {
             let (driver, caller, acceptor) = Driver::new(engine, clock, forwarder, None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
-            let (stop, done) = (caller.clone(), serving.clone());
+            let stop = caller.clone();
+            let done = serving.clone();
             tokio::spawn(async move {
                 let router = http::bare_router(acceptor);
                 http::serve(socket, router, None, async move { stop.stopping().await }).await;
@@ -232,7 +233,8 @@ async fn follow(
             None => heard.recv().await,
         };
         let Some(step) = next else { return Ok(false) };
-        let (node, event) = (step.node.clone(), step.event.clone());
+        let node = step.node.clone();
+        let event = step.event.clone();
         steps.push(step);
         let over = match event {
             Event::Received { from, kind, .. } if node == sender.id && from == receiver.id => match kind {

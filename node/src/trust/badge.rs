@@ -54,9 +54,11 @@ mod tests {
 
     #[test]
     fn badge_is_valid_only_for_its_name_and_a_shared_key() {
-        let (old, new) = (Key::random(), Key::random());
+        let old = Key::random();
+        let new = Key::random();
         let both: Keys = format!("{}\n{}", old.to_secret_text(), new.to_secret_text()).parse().expect("keys");
-        let (old, new) = (Keys::from(old), Keys::from(new));
+        let old = Keys::from(old);
+        let new = Keys::from(new);
         let [before, during, after] = [&old, &both, &new].map(|keys| Proofs::new(keys, "a"));
         for (drawn, checked, is_good) in [
             (Some(&before), Some(&before), true),
@@ -72,9 +74,10 @@ mod tests {
             let name = badge.split('.').next().and_then(|name| NodeId::new(name).ok());
             assert_eq!(check(&badge, checked), name.filter(|_| is_good), "{badge}");
         }
-        let (mine, other) = (draw(Some(&before)), draw(Some(&before)));
-        let (name, (_, proof)) =
-            (mine.split('.').next().expect("a name"), other.split_once('.').expect("a proof"));
+        let mine = draw(Some(&before));
+        let other = draw(Some(&before));
+        let name = mine.split('.').next().expect("a name");
+        let (_, proof) = other.split_once('.').expect("a proof");
         for forged in [name, &format!("{name}."), &format!("{name}.{proof}"), &mine[1..], ""] {
             assert_eq!(check(forged, Some(&before)), None, "{forged}");
         }

@@ -175,8 +175,10 @@ mod tests {
 
     #[test]
     fn key_list_accepts_comments_and_all_line_endings() {
-        let (one, two) = (Key([1; KEY_BYTES]), Key([2; KEY_BYTES]));
-        let (first, second) = (one.to_secret_text(), two.to_secret_text());
+        let one = Key([1; KEY_BYTES]);
+        let two = Key([2; KEY_BYTES]);
+        let first = one.to_secret_text();
+        let second = two.to_secret_text();
         for text in [
             format!("{first}\n{second}\n"),
             format!("\u{feff}# ours\r\n\r\n  {first}  # since May\r\n{second}"),

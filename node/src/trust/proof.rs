@@ -242,7 +242,8 @@ impl Proofs {
     }
 
     pub(crate) fn new(keys: &Keys, cluster: &str) -> Self {
-        let (keys, revoked) = (watch::Sender::new(derived(keys, cluster)), watch::Sender::default());
+        let keys = watch::Sender::new(derived(keys, cluster));
+        let revoked = watch::Sender::default();
         Self { cluster: cluster.to_owned(), keys, revoked, tls: watch::Sender::default() }
     }
 
@@ -372,10 +373,13 @@ mod tests {
 
     #[test]
     fn only_peers_with_a_shared_key_authenticate() {
-        let (old, new, other) = (Key::random(), Key::random(), Key::random());
+        let old = Key::random();
+        let new = Key::random();
+        let other = Key::random();
         let here = Binding::for_tests(1);
         let check = |dialler: &[&Key], listener: &[&Key], is_known: bool| {
-            let (dialler, listener) = (proofs(dialler, "a"), proofs(listener, "a"));
+            let dialler = proofs(dialler, "a");
+            let listener = proofs(listener, "a");
             let answer = listener.answer(&dialler.offer(&here), &here);
             assert_eq!(answer.is_some(), is_known);
             assert_eq!(answer.is_some_and(|(answer, _)| dialler.checked(&answer, &here).is_some()), is_known);
@@ -392,8 +396,10 @@ mod tests {
     #[test]
     fn proof_is_bound_to_connection_direction_and_cluster() {
         let key = Key::random();
-        let (here, there) = (Binding::for_tests(1), Binding::for_tests(2));
-        let (ours, others) = (proofs(&[&key], "ours"), proofs(&[&key], "others"));
+        let here = Binding::for_tests(1);
+        let there = Binding::for_tests(2);
+        let ours = proofs(&[&key], "ours");
+        let others = proofs(&[&key], "others");
         let offer = ours.offer(&here);
         assert!(ours.answer(&offer, &there).is_none(), "recorded on another connection");
         assert!(others.answer(&offer, &here).is_none(), "for another cluster");
@@ -405,8 +411,11 @@ mod tests {
 
     #[tokio::test]
     async fn bond_ends_when_its_key_is_removed() {
-        let (old, new, here) = (Key::random(), Key::random(), Binding::for_tests(1));
-        let (ours, theirs) = (proofs(&[&old], "a"), proofs(&[&old], "a"));
+        let old = Key::random();
+        let new = Key::random();
+        let here = Binding::for_tests(1);
+        let ours = proofs(&[&old], "a");
+        let theirs = proofs(&[&old], "a");
         let (_, credential) = ours.answer(&theirs.offer(&here), &here).expect("the proof is valid");
         let is_broken = async || {
             tokio::time::timeout(Duration::from_millis(10), ended(Some(credential.clone()))).await.is_ok()
@@ -421,7 +430,8 @@ mod tests {
     #[test]
     fn malformed_proof_is_rejected() {
         let key = Key::random();
-        let (ours, here) = (proofs(&[&key], "a"), Binding::for_tests(1));
+        let ours = proofs(&[&key], "a");
+        let here = Binding::for_tests(1);
         let offer = ours.offer(&here).to_str().expect("text").to_owned();
         let id = offer.split('.').next().expect("an id");
         for text in

@@ -122,7 +122,8 @@ mod tests {
         assert_eq!(scope.narrow("app"), ["app/a", "app/b/"]);
         assert_eq!(scope.narrow("app/a/x/y"), ["app/a/x/y"]);
         assert!(scope.narrow("app/c").is_empty());
-        assert!(scope.contains("web/") && !scope.contains("web"));
+        assert!(scope.contains("web/"));
+        assert!(!scope.contains("web"));
         assert_eq!(Scope::ALL.narrow("app"), ["app"]);
     }
 

@@ -172,7 +172,8 @@ impl Tls {
     /// Creates a configuration that presents `own` both as a client and as a server, and verifies peers
     /// against `ca` if it is given. `ends` is the expiry time of the certificate.
     pub(super) fn new(own: CertifiedKey, ends: Option<SystemTime>, ca: Option<Ca>) -> Self {
-        let (own, ca) = (Arc::new(SingleCertAndKey::from(own)), ca.map(Arc::new));
+        let own = Arc::new(SingleCertAndKey::from(own));
+        let ca = ca.map(Arc::new);
         let names = ca.as_ref().map(|ca| ca.names()).unwrap_or_default();
         let others = Arc::new(PeerVerifier { ca: ca.clone(), names });
         let mut listening = ServerConfig::builder_with_provider(PROVIDER.clone())

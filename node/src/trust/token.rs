@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn token_is_valid_for_its_role_period_and_cluster() {
-        let (key, now) = (Key::random(), SystemTime::now());
+        let key = Key::random();
+        let now = SystemTime::now();
         let ours = proofs(&key, "ours");
         let token = ours.token(&Claims::new(Role::Write), HOUR, now);
         let verify = |by: &Arc<Proofs>, at| by.verify(&token, &node("a"), at).map(|(claims, _)| claims.role);
@@ -206,7 +207,8 @@ mod tests {
     }
 
     fn assert_tamper_proof(claims: &Claims) {
-        let (key, now) = (Key::random(), SystemTime::now());
+        let key = Key::random();
+        let now = SystemTime::now();
         let ours = proofs(&key, "ours");
         let token = ours.token(claims, HOUR, now);
         for at in 0..token.len() {
@@ -226,7 +228,8 @@ mod tests {
 
     #[test]
     fn derived_token_is_valid_at_one_node_and_ends_with_its_parent() {
-        let (now, [a, b]) = (SystemTime::now(), ["a", "b"].map(node));
+        let now = SystemTime::now();
+        let [a, b] = ["a", "b"].map(node);
         let ours = proofs(&Key::random(), "ours");
         let token = ours.token(&Claims::new(Role::Read), HOUR, now);
         let only_b = ours.token_for(&token, &b).expect("it is a token");
@@ -248,7 +251,10 @@ mod tests {
 
     #[test]
     fn derived_token_is_rejected_after_its_signing_key_is_removed() {
-        let (now, b, old, new) = (SystemTime::now(), node("b"), Key::random(), Key::random());
+        let now = SystemTime::now();
+        let b = node("b");
+        let old = Key::random();
+        let new = Key::random();
         let ours = proofs(&old, "ours");
         let token = ours.token(&Claims::new(Role::Admin), HOUR, now);
         let both = format!("{}\n{}", old.to_secret_text(), new.to_secret_text());
@@ -256,13 +262,16 @@ mod tests {
         let only_b = ours.token_for(&token, &b).expect("its key is active");
         assert!(ours.verify(&only_b, &b, now).is_ok());
         ours.exchange(&Keys::from(new));
-        assert!(ours.verify(&only_b, &b, now).is_err() && ours.token_for(&token, &b).is_none());
+        assert!(ours.verify(&only_b, &b, now).is_err());
+        assert!(ours.token_for(&token, &b).is_none());
     }
 
     #[test]
     fn name_and_scope_survive_signing_and_derivation() {
-        let (now, longest) = (SystemTime::now(), node(&"n".repeat(64)));
-        let (ours, write) = (proofs(&Key::random(), "ours"), || Claims::new(Role::Write));
+        let now = SystemTime::now();
+        let longest = node(&"n".repeat(64));
+        let ours = proofs(&Key::random(), "ours");
+        let write = || Claims::new(Role::Write);
         let largest = write().named(&"n".repeat(64)).unwrap().scoped((0..16).map(|n| format!("{n:064}")));
         for claims in
             [write().named("a.b@c").unwrap(), write().scoped(["é.~/", "b"]).unwrap(), largest.unwrap()]
@@ -289,15 +298,18 @@ mod tests {
 
     #[test]
     fn signed_token_with_invalid_claims_is_rejected() {
-        let (now, ours) = (SystemTime::now(), proofs(&Key::random(), "ours"));
+        let now = SystemTime::now();
+        let ours = proofs(&Key::random(), "ours");
         let is_valid = |role: &str, rest: &str| {
-            let (from, until) = (seconds(now), seconds(now + HOUR));
+            let from = seconds(now);
+            let until = seconds(now + HOUR);
             let token = ours.signed(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
             ours.verify(&token, &node("a"), now).is_ok()
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.
         assert!(is_valid("write", "YQ.YQ"));
-        assert!(!is_valid("admin", "YQ.YQ") && !is_valid("metrics", "YQ.YQ"));
+        assert!(!is_valid("admin", "YQ.YQ"));
+        assert!(!is_valid("metrics", "YQ.YQ"));
         for rest in ["YQ.YQ~", "YQ.~", "YQ.cg", "YQ.!", "Cg.YQ", "YQ.YQ.YQ.YQ"] {
             assert!(!is_valid("write", rest), "{rest}");
         }

@@ -9,8 +9,10 @@ const TTL: Duration = Duration::from_secs(5);
 
 #[test]
 fn value_expires_on_all_replicas_unless_renewed() {
-    let (mut a, mut b) = (store("a"), store("b"));
-    let (short, renewed) = (key("short"), key("renewed"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let short = key("short");
+    let renewed = key("renewed");
     for key in [&short, &renewed] {
         deliver(&a.set(key, number(1), Some(TTL), second(1)).expect("unused key"), &mut b, second(1));
     }
@@ -27,11 +29,14 @@ fn value_expires_on_all_replicas_unless_renewed() {
 /// wrong by a day.
 #[test]
 fn clock_skew_does_not_affect_ttl() {
-    let (day, start) = (Duration::from_secs(86_400), second(1_000_000));
+    let day = Duration::from_secs(86_400);
+    let start = second(1_000_000);
     for (writer, relay) in
         [(start + day, start), (start - day, start), (start, start + day), (start, start - day)]
     {
-        let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
+        let mut a = store("a");
+        let mut b = store("b");
+        let mut c = store("c");
         let written = a.put(&key("m"), number(1), Some(TTL), writer).expect("unused key");
         let passed_on = b.merge(written.news.expect("an update").delta, None, relay).expect("a valid delta");
         deliver(&passed_on, &mut c, start);
@@ -45,7 +50,8 @@ fn clock_skew_does_not_affect_ttl() {
 /// Time spent in a send queue or in the Plumtree cache counts against the TTL.
 #[test]
 fn time_in_send_queue_counts_against_ttl() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     let mut news =
         a.set(&key("k"), number(1), Some(TTL), second(1)).expect("unused key").news.expect("an update").delta;
     let more =
@@ -61,7 +67,8 @@ fn time_in_send_queue_counts_against_ttl() {
 #[test]
 fn time_in_receive_buffer_counts_against_ttl() {
     let limits = Limits { told_again: 0, ..Limits::default() };
-    let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
+    let mut a = Store::with_limits(writer("a", 1), limits);
+    let mut b = store("b");
     let first = a.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let second_one = a.set(&key("k"), number(2), Some(TTL), second(1)).expect("a register");
     deliver(&second_one, &mut b, second(1));
@@ -72,7 +79,9 @@ fn time_in_receive_buffer_counts_against_ttl() {
 
 #[test]
 fn expired_value_does_not_hide_concurrent_write() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     b.set(&k, number(2), None, second(1)).expect("unused key");
     deliver(&a.set(&k, number(1), Some(TTL), second(2)).expect("unused key"), &mut b, second(2));
     assert_eq!(b.register(&k), Some(&number(1)));
@@ -84,7 +93,9 @@ fn expired_value_does_not_hide_concurrent_write() {
 /// value must not come back.
 #[test]
 fn expired_value_acts_as_tombstone() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     deliver(&a.set(&k, number(1), None, second(1)).expect("unused key"), &mut b, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
     a.expire(second(6));
@@ -100,7 +111,10 @@ fn expired_value_acts_as_tombstone() {
 fn value_expired_and_purged_on_peer_acts_as_delete() {
     let limits = Limits { deletes_us: Duration::from_secs(2), ..Limits::default() };
     let with = |name| Store::with_limits(writer(name, 1), limits);
-    let (mut a, mut ahead, mut late, k) = (with("a"), with("ahead"), with("late"), key("k"));
+    let mut a = with("a");
+    let mut ahead = with("ahead");
+    let mut late = with("late");
+    let k = key("k");
     let first = a.set(&k, number(1), None, second(1)).expect("unused key");
     deliver(&first, &mut late, second(1));
     a.set(&k, number(2), Some(TTL), second(1)).expect("a register");
@@ -121,7 +135,9 @@ fn value_expired_and_purged_on_peer_acts_as_delete() {
 
 #[test]
 fn set_elements_and_counters_expire() {
-    let (mut a, s, c) = (store("a"), key("s"), key("c"));
+    let mut a = store("a");
+    let s = key("s");
+    let c = key("c");
     a.add(&s, &number(1), Some(TTL), second(1)).expect("unused key");
     a.add(&s, &number(2), None, second(1)).expect("a set");
     a.increment(&c, 1, Some(TTL), second(1)).expect("unused key");

@@ -29,7 +29,8 @@ fn value(n: i64) -> Content {
 fn exercise(store: &mut Store) {
     assert_sound(store);
     for name in ["k", "other"] {
-        let (k, now) = (key(name), second(5));
+        let k = key(name);
+        let now = second(5);
         let _ = (store.set(&k, number(1), None, now), store.increment(&k, 1, None, now));
         let _ = (store.add(&k, &number(1), None, now), store.remove(&k, &number(1), now));
         store.delete(&k, now);
@@ -60,7 +61,8 @@ fn invalid_delta_is_rejected_without_changes() {
     ] {
         assert!(store.merge(delta.clone(), None, second(1)).is_err(), "{delta:?}");
     }
-    assert!(store.is_empty() && store.version() == super::store("b").version());
+    assert!(store.is_empty());
+    assert!(store.version() == super::store("b").version());
 }
 
 /// A forged write uses this node's own writer ID and the highest sequence number. The node must switch to a
@@ -79,7 +81,8 @@ fn forged_own_write_does_not_block_local_writes() {
 
 #[test]
 fn duplicate_dot_keeps_store_consistent() {
-    let (mut a, dot) = (store("b"), Dot { writer: 0, sequence: 1 });
+    let mut a = store("b");
+    let dot = Dot { writer: 0, sequence: 1 };
     let mut twice = forged(Place::new(&key("k"), Kind::Register, ""), dot, value(1));
     twice.rumors.push(forged(Place::new(&key("other"), Kind::Register, ""), dot, value(2)).rumors.remove(0));
     a.merge(twice, None, second(1)).expect("well-formed");
@@ -90,7 +93,8 @@ fn duplicate_dot_keeps_store_consistent() {
 /// Returns a write to the register `name` that expires after `seconds`. All returned writes have the same
 /// write ID, which no correct node would produce.
 fn short(name: &str, seconds: u64) -> (Place, Sent) {
-    let (stamp, left) = (Hlc::default(), Some(Duration::from_secs(seconds)));
+    let stamp = Hlc::default();
+    let left = Some(Duration::from_secs(seconds));
     let sent = Sent { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
     (Place::new(&key(name), Kind::Register, ""), sent)
 }
@@ -125,13 +129,15 @@ fn take_rumor(store: &mut Store, (place, sent): (Place, Sent)) {
 fn assert_at_lesser(mut store: Store) {
     assert_eq!(store.iter().map(|item| item.key).collect::<Vec<_>>(), [key("a")]);
     (0..10).for_each(|_| drop(store.expire(second(5))));
-    assert!(store.is_empty() && store.deadline().is_none_or(|at| at > second(5)));
+    assert!(store.is_empty());
+    assert!(store.deadline().is_none_or(|at| at > second(5)));
     exercise(&mut store);
 }
 
 #[test]
 fn smaller_entry_key_wins_duplicate_dot_on_every_path() {
-    let (a, b) = (short("a", 1), short("b", 2));
+    let a = short("a", 1);
+    let b = short("b", 2);
     for told in [[a.clone(), b.clone()], [b.clone(), a.clone()]] {
         let mut by_page = store("x");
         take_page(&mut by_page, &told);
@@ -173,8 +179,9 @@ fn saved_store_with_duplicate_dot_loads() {
 #[test]
 fn merged_set_may_exceed_limit_but_rejects_additions() {
     let limits = Limits { elements: 100, ..Limits::default() };
-    let (mut a, mut b, s) =
-        (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits), key("s"));
+    let mut a = Store::with_limits(writer("a", 1), limits);
+    let mut b = Store::with_limits(writer("b", 1), limits);
+    let s = key("s");
     for n in 0..100 {
         a.add(&s, &number(n), None, second(1)).expect("below the limit");
         b.add(&s, &number(n + 50), None, second(1)).expect("below the limit");
@@ -239,14 +246,17 @@ fn overly_fragmented_context_is_rejected() {
         context.push((delta.writers.len() as u32 - 1, postcard::from_bytes(&seen).expect("in order"), 0));
         a.merge(delta, None, second(1)).is_ok()
     };
-    assert!(take(100_000, 0) && take(0, 100) && !take(0, 100_000));
+    assert!(take(100_000, 0));
+    assert!(take(0, 100));
+    assert!(!take(0, 100_000));
 }
 
 /// A repair batch reports the highest sequence number whose tombstone was purged. A forged, huge number must
 /// be clamped. Otherwise every peer that is missing any write would be sent a list of all stored writes.
 #[test]
 fn purge_mark_is_clamped_to_last_seen_write() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     b.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let mut delta = answer(&b, &a.request(None));
     for (.., purged) in &mut delta.page.as_mut().expect("the response has a batch").context {

@@ -15,7 +15,8 @@ fn merged(to: &Store, from: &Store) -> Store {
 
 #[test]
 fn operations_on_the_wrong_kind_change_nothing() {
-    let (mut store, visits) = (store("a"), key("visits"));
+    let mut store = store("a");
+    let visits = key("visits");
     store.increment(&visits, 1, None, NOW).expect("unused key");
     let before = store.version();
     let wrong = WriteError::WrongKind { key: visits.clone(), existing: Kind::Counter };
@@ -34,7 +35,9 @@ fn operations_on_the_wrong_kind_change_nothing() {
 
 #[test]
 fn key_created_concurrently_as_two_kinds_keeps_both() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     a.increment(&k, 3, None, NOW).expect("unused key");
     b.set(&k, number(1), None, NOW).expect("unused key");
     let both = merged(&a, &b);
@@ -44,7 +47,9 @@ fn key_created_concurrently_as_two_kinds_keeps_both() {
 
 #[test]
 fn multi_value_conflict_remains_until_superseded() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     a.put(&k, number(1), None, NOW).expect("unused key");
     b.put(&k, number(2), None, NOW).expect("unused key");
     let mut both = merged(&a, &b);
@@ -58,7 +63,9 @@ fn multi_value_conflict_remains_until_superseded() {
 
 #[test]
 fn register_reads_latest_write_in_any_merge_order() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     a.set(&k, number(1), None, second(9)).expect("unused key");
     b.set(&k, number(2), None, second(8)).expect("unused key");
     assert_eq!(merged(&a, &b).register(&k), Some(&number(1)));
@@ -71,7 +78,9 @@ fn register_reads_latest_write_in_any_merge_order() {
 
 #[test]
 fn far_future_timestamp_does_not_advance_clock_or_block_key() {
-    let (mut a, mut b, k) = (store("a"), store("b"), key("k"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let k = key("k");
     let set = a.set(&k, number(1), None, second(86_400)).expect("unused key");
     assert_eq!(b.merge(set.news.expect("an update").delta, None, second(5)).expect("a valid delta").ahead, 1);
     b.set(&k, number(2), None, second(6)).expect("a register");
@@ -82,7 +91,8 @@ fn far_future_timestamp_does_not_advance_clock_or_block_key() {
 
 #[test]
 fn add_wins_over_concurrent_remove() {
-    let (mut a, s) = (store("a"), key("s"));
+    let mut a = store("a");
+    let s = key("s");
     a.add(&s, &number(1), None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     assert!(b.remove(&s, &number(1), NOW).expect("a set").0);
@@ -95,7 +105,8 @@ fn add_wins_over_concurrent_remove() {
 
 #[test]
 fn concurrent_increments_survive_counter_delete() {
-    let (mut a, c) = (store("a"), key("c"));
+    let mut a = store("a");
+    let c = key("c");
     a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     assert!(b.delete(&c, NOW).0);
@@ -111,7 +122,8 @@ fn concurrent_increments_survive_counter_delete() {
 /// delete that saw more of them determines the removed amount.
 #[test]
 fn counter_delete_that_saw_more_increments_wins() {
-    let (mut a, c) = (store("a"), key("c"));
+    let mut a = store("a");
+    let c = key("c");
     a.increment(&c, 5, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     b.delete(&c, NOW);
@@ -127,7 +139,8 @@ fn counter_delete_that_saw_more_increments_wins() {
 /// subtracted from a concurrent increment's total.
 #[test]
 fn counter_tombstone_is_kept_while_it_affects_the_sum() {
-    let (mut a, c) = (store("a"), key("c"));
+    let mut a = store("a");
+    let c = key("c");
     a.increment(&c, 10, None, NOW).expect("unused key");
     let mut b = merged(&store("b"), &a);
     b.delete(&c, NOW);

@@ -60,7 +60,8 @@ fn deliver(merged: &Merged, to: &mut Store, now: Instant) -> usize {
 /// Runs anti-entropy repair to completion, copying missing writes from `from` to `to`. Returns the encoded
 /// size of each batch.
 fn repair(to: &mut Store, from: &mut Store, now: Instant) -> Vec<usize> {
-    let (mut sizes, mut theirs) = (vec![], from.request(None));
+    let mut sizes = vec![];
+    let mut theirs = from.request(None);
     loop {
         let question = to.request(Some(&theirs));
         let (bytes, page) = travel(&answer(from, &question));
@@ -113,7 +114,8 @@ fn assert_sound(store: &Store) {
         store.context.contains(write.dot, place) || store.doubt.contains(write.dot)
     };
     assert_eq!(writes().find(|write| !is_seen(*write)), None, "4: each stored write is seen or unconfirmed");
-    let (mut len, mut groups) = (0, BTreeMap::<&str, (u32, i128)>::new());
+    let mut len = 0;
+    let mut groups = BTreeMap::<&str, (u32, i128)>::new();
     for (place, entry) in store.entries.iter() {
         assert!(!entry.is_empty(), "5: no entry is empty");
         let read = read::visible_value(place.kind(), entry, &store.context);
@@ -121,7 +123,8 @@ fn assert_sound(store: &Store) {
             len += usize::from(read.is_visible);
         } else if read.is_visible {
             let (parts, sum) = groups.entry(place.group()).or_default();
-            (*parts, *sum) = (*parts + 1, *sum + i128::from(read.sum));
+            *parts += 1;
+            *sum += i128::from(read.sum);
         }
     }
     let kept = store.groups.iter().map(|(group, Group { parts, sum })| (&**group, (*parts, *sum)));

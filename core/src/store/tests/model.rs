@@ -104,14 +104,17 @@ impl Attack {
             deletes: pick(&[0, 3, 1_000_000]),
             ..Limits::default()
         };
-        let (nodes, keys) = (pick(&[2, 3, 4]), pick(&[1, 3, 8]));
+        let nodes = pick(&[2, 3, 4]);
+        let keys = pick(&[1, 3, 8]);
         let only = [Some(Kind::Counter), Some(Kind::MultiValue), None, None][pick(&[0, 1, 2, 3]) as usize];
         let stores = (0..nodes as usize).map(|node| Store::with_limits(writer(node, 0), limits)).collect();
         let keys = (0..keys).map(|n| Key::new(&format!("k{n}")).expect("a valid key")).collect();
         let disks = (0..nodes).map(|_| Vec::new()).collect();
         let counted = (0..nodes).map(|_| 0).collect();
-        let (is_slow, leaves_out) = (pick(&[0, 1]) == 1, pick(&[0, 1]) == 1);
-        let (now, step_ms) = (Instant::from_micros(1_000_000), pick(&[100, 9_000]).into());
+        let is_slow = pick(&[0, 1]) == 1;
+        let leaves_out = pick(&[0, 1]) == 1;
+        let now = Instant::from_micros(1_000_000);
+        let step_ms = pick(&[100, 9_000]).into();
         Self {
             rng,
             now,
@@ -161,7 +164,8 @@ impl Attack {
         let any = self.pick(3);
         let kind = self.only.unwrap_or(kinds[any]);
         let ttl = self.rng.chance(200_000).then_some(Duration::from_secs(1_000_000));
-        let (is_delete, number) = (self.rng.chance(300_000), self.rng.below(9) as i64 - 3);
+        let is_delete = self.rng.chance(300_000);
+        let number = self.rng.below(9) as i64 - 3;
         let key = Key::new(&format!("{key}{kind:?}")).expect("a valid key");
         let element = Value::text(&format!("{}", number % 2)).expect("short");
         let store = &mut self.stores[node];

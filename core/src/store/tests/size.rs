@@ -20,7 +20,9 @@ fn small_pages(name: &str) -> Store {
 
 #[test]
 fn new_replica_receives_all_keys_despite_overwrites() {
-    let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
+    let mut c = small_pages("c");
     for n in 0..2_000 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
@@ -39,7 +41,8 @@ fn new_replica_receives_all_keys_despite_overwrites() {
 /// ask for more data. Treating the repair as finished would leave the store almost empty.
 #[test]
 fn local_write_does_not_abort_repair() {
-    let (mut a, mut b) = (small_pages("a"), small_pages("b"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
     for n in 0..100 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
@@ -52,7 +55,8 @@ fn local_write_does_not_abort_repair() {
 
 #[test]
 fn repair_terminates_under_concurrent_overwrites() {
-    let (mut a, mut b) = (small_pages("a"), small_pages("b"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
     for n in 0..1_000 {
         a.set(&key(&format!("k{n}")), number(n), None, NOW).expect("unused key");
     }
@@ -78,7 +82,9 @@ fn repair_terminates_under_concurrent_overwrites() {
 /// If a batch is lost or the peer fails, the repair resumes from the same position with another peer.
 #[test]
 fn repair_resumes_with_another_peer() {
-    let (mut a, mut b, mut c) = (small_pages("a"), small_pages("b"), small_pages("c"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
+    let mut c = small_pages("c");
     for n in 0..1_000 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
@@ -88,7 +94,8 @@ fn repair_resumes_with_another_peer() {
         c.merge(answer(&a, &question), None, NOW).expect("a valid delta");
     }
     let had = c.len();
-    assert!(had > 100 && had < 900);
+    assert!(had > 100);
+    assert!(had < 900);
     let rest = repair(&mut c, &mut b, NOW).len();
     assert!(rest < 100, "{rest} batches: received entries were sent again");
     assert_same(&b, &c);
@@ -96,7 +103,8 @@ fn repair_resumes_with_another_peer() {
 
 #[test]
 fn store_restored_from_old_copy_converges_without_loss() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     deliver(&a.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut b, NOW);
     let copy = a.encode();
     deliver(&a.set(&key("lost here"), number(2), None, NOW).expect("unused key"), &mut b, NOW);
@@ -111,7 +119,8 @@ fn store_restored_from_old_copy_converges_without_loss() {
 
 #[test]
 fn rumor_stays_small_after_a_thousand_restarts() {
-    let (mut a, mut other) = (store("a"), store("other"));
+    let mut a = store("a");
+    let mut other = store("other");
     let mut bytes = 0;
     for life in 2..1_002 {
         bytes = deliver(&a.set(&key("k"), number(1), None, NOW).expect("a register"), &mut other, NOW);
@@ -123,7 +132,8 @@ fn rumor_stays_small_after_a_thousand_restarts() {
 
 #[test]
 fn shared_old_generations_add_little_to_repair() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     for life in 2..3_000 {
         let mut past = Store::with_limits(writer(&format!("n{}", life % 20), life), Limits::default());
         let written = past.set(&key(&format!("k{}", life % 20)), number(1), None, NOW).expect("unused key");
@@ -134,14 +144,17 @@ fn shared_old_generations_add_little_to_repair() {
     let question = b.request(None);
     let bytes = postcard::to_allocvec(&question).expect("encoding to memory does not fail").len();
     let (answer, page) = travel(&answer(&a, &question));
-    assert!(bytes < 3_000 && answer < 200, "request: {bytes} bytes, response: {answer} bytes");
+    assert!(bytes < 3_000, "request: {bytes} bytes, response: {answer} bytes");
+    assert!(answer < 200, "request: {bytes} bytes, response: {answer} bytes");
     b.merge(page, None, NOW).expect("a valid delta");
     assert_same(&a, &b);
 }
 
 #[test]
 fn tombstone_is_purged_without_the_original_writer() {
-    let (mut a, mut b, mut dead) = (store("a"), store("b"), store("dead"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let mut dead = store("dead");
     deliver(&dead.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     deliver(&a.delete(&key("k"), NOW).1, &mut b, NOW);
     for store in [&mut a, &mut b] {
@@ -155,8 +168,8 @@ fn tombstone_is_purged_without_the_original_writer() {
 #[test]
 fn short_lived_keys_leave_bounded_metadata() {
     let limits = Limits { deletes: 10, ..Limits::default() };
-    let (mut a, mut b) =
-        (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits));
+    let mut a = Store::with_limits(writer("a", 1), limits);
+    let mut b = Store::with_limits(writer("b", 1), limits);
     let sync_bytes = |a: &mut Store| repair(&mut store("newcomer"), a, NOW).iter().sum::<usize>();
     let little = sync_bytes(&mut a);
     for n in 0..2_000 {
@@ -199,7 +212,9 @@ fn short_lived_keys_leave_bounded_metadata() {
 /// arrive.
 #[test]
 fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
-    let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let mut c = store("c");
     let counter = key("c");
     let first = a.increment(&counter, 5, None, NOW).expect("unused key").1;
     deliver(&first, &mut b, NOW);
@@ -220,7 +235,8 @@ fn unconfirmed_counter_delete_is_kept_for_thirty_days() {
 /// traffic.
 #[test]
 fn offline_replica_learns_of_purged_deletes() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     for n in 0..10_000 {
         a.set(&key(&format!("k{n:05}")), number(n), None, NOW).expect("unused key");
     }
@@ -240,7 +256,8 @@ fn offline_replica_learns_of_purged_deletes() {
 /// nothing new after the cursor.
 #[test]
 fn interrupted_repair_wraps_around_to_first_keys() {
-    let (mut a, mut b) = (small_pages("a"), small_pages("b"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
     for n in 0..100 {
         a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
@@ -264,8 +281,8 @@ fn interrupted_repair_wraps_around_to_first_keys() {
 #[test]
 fn late_response_does_not_delete_newer_writes() {
     let limits = Limits { named: 0, ..Limits::default() };
-    let (mut a, mut b) =
-        (Store::with_limits(writer("a", 1), limits), Store::with_limits(writer("b", 1), limits));
+    let mut a = Store::with_limits(writer("a", 1), limits);
+    let mut b = Store::with_limits(writer("b", 1), limits);
     let mut past = store("past");
     let first = past.set(&key("k1"), number(1), None, NOW).expect("unused key");
     let new_life = Store::with_limits(writer("past", 2), limits).set(&key("k2"), number(2), None, NOW);
@@ -289,7 +306,9 @@ fn late_response_does_not_delete_newer_writes() {
 #[test]
 fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
     let limits = Limits { told_again: 2, ..Limits::default() };
-    let (mut a, mut b, mut c) = (store("a"), Store::with_limits(writer("b", 1), limits), store("c"));
+    let mut a = store("a");
+    let mut b = Store::with_limits(writer("b", 1), limits);
+    let mut c = store("c");
     let written: Vec<_> =
         (1..=4).map(|n| a.put(&key("m"), number(n), None, NOW).expect("a multi-value register")).collect();
     let mut joined = written[0].news.clone().expect("an update").delta;
@@ -307,7 +326,8 @@ fn write_after_coalesced_rumors_does_not_resurrect_old_values() {
 #[test]
 fn oversized_entry_does_not_block_repair() {
     let limits = Limits { page_bytes: 500, entry_bytes: 1_000, ..Limits::default() };
-    let (mut a, mut b) = (Store::with_limits(writer("a", 1), limits), store("b"));
+    let mut a = Store::with_limits(writer("a", 1), limits);
+    let mut b = store("b");
     for n in 0..100 {
         a.set(&key(&format!("k{n:02}")), number(n), None, NOW).expect("unused key");
     }
@@ -325,7 +345,8 @@ fn oversized_entry_does_not_block_repair() {
 /// loss as a delete, and the store that still has a value must write it again.
 #[test]
 fn value_lost_through_corruption_is_restored() {
-    let (mut a, mut b) = (small_pages("a"), small_pages("b"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
     for n in 0..200 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
@@ -406,7 +427,8 @@ fn incremental_saves_reproduce_the_store() {
 #[test]
 fn response_is_accepted_after_later_requests() {
     let limits = Limits { questions: 2, named: 0, ..Limits::default() };
-    let (mut a, mut b) = (store("a"), Store::with_limits(writer("b", 1), limits));
+    let mut a = store("a");
+    let mut b = Store::with_limits(writer("b", 1), limits);
     deliver(&b.set(&key("k"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
     let mut b = Store::decode(&b.encode(), writer("b", 2), limits).expect("the store decodes");
     deliver(&b.set(&key("k2"), number(1), None, NOW).expect("unused key"), &mut a, NOW);
@@ -425,7 +447,8 @@ fn response_is_accepted_after_later_requests() {
 /// may differ. If `compare` reported the stores as equal, nodes that only pull would never finish the repair.
 #[test]
 fn mid_repair_request_never_compares_as_equal() {
-    let (mut a, mut b) = (small_pages("a"), small_pages("b"));
+    let mut a = small_pages("a");
+    let mut b = small_pages("b");
     for n in 0..200 {
         a.set(&key(&format!("k{n:03}")), number(n), None, NOW).expect("unused key");
     }
@@ -444,7 +467,10 @@ fn mid_repair_request_never_compares_as_equal() {
 /// still propagate from `b` to `c`, which has never seen it.
 #[test]
 fn delete_purged_on_one_replica_still_reaches_a_third() {
-    let (mut a, mut b, mut c, mut d) = (store("a"), store("b"), store("c"), store("d"));
+    let mut a = store("a");
+    let mut b = store("b");
+    let mut c = store("c");
+    let mut d = store("d");
     let gone = d.set(&key("gone"), number(1), None, NOW).expect("unused key");
     let delete = d.delete(&key("gone"), NOW).1;
     for store in [&mut a, &mut b, &mut c] {
@@ -485,7 +511,8 @@ fn outstanding_requests_are_bounded_by_writer_count() {
 #[test]
 fn idle_writers_add_little_to_brief_digest() {
     for (names, most) in [(300, 150), (10_000, 700)] {
-        let (mut a, mut b) = (store("a"), store("b"));
+        let mut a = store("a");
+        let mut b = store("b");
         for n in 0..names {
             let written =
                 store(&format!("job-{n}")).set(&key("k"), number(n), None, NOW).expect("unused key");
@@ -497,9 +524,11 @@ fn idle_writers_add_little_to_brief_digest() {
         let mut again = Store::with_limits(writer("job-8", 2), Limits::default());
         deliver(&again.set(&key("again"), number(8), None, now).expect("unused key"), &mut a, now);
         let size = |question: &Question| postcard::to_allocvec(question).expect("it encodes").len();
-        let (brief, long) = (b.brief_digest(None), b.digest(None));
+        let brief = b.brief_digest(None);
+        let long = b.digest(None);
         std::eprintln!("{names} names: {} bytes, and {} with all of them", size(&brief), size(&long));
-        assert!(size(&brief) < most && size(&long) > 10 * names as usize);
+        assert!(size(&brief) < most);
+        assert!(size(&long) > 10 * names as usize);
         let (bytes, page) = travel(&answer(&a, &brief));
         assert!(bytes < 300, "response: {bytes} bytes");
         b.merge(page, None, now).expect("a valid delta");

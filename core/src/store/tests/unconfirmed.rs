@@ -12,7 +12,8 @@ const START: Instant = Instant::from_micros(1_000_000_000_000);
 /// Returns node `a`, and node `b` after a restart from disk. Both have the key `lock`, which expires half an
 /// hour after `START`.
 fn with_lock() -> (Store, Store) {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     deliver(&a.set(&key("lock"), number(1), Some(HOUR / 2), START).expect("unused key"), &mut b, START);
     deliver(&b.set(&key("k"), number(1), None, START).expect("unused key"), &mut a, START);
     let back = Store::load(newest(&b.save()), writer("b", 2), Limits::default()).expect("the records load");
@@ -40,10 +41,8 @@ fn peer_ttl_overrides_wrong_clock_at_startup() {
         b.doubt_ends(now);
         assert_sound(&b);
         b.expire(now + Duration::from_secs(9));
-        assert!(
-            has_lock(&b) && b.version() != a.version(),
-            "the version differs until the expiry is confirmed"
-        );
+        assert!(has_lock(&b), "the version differs until the expiry is confirmed");
+        assert!(b.version() != a.version(), "the version differs until the expiry is confirmed");
         assert_eq!(b.version().writes, a.version().writes);
         a.expire(START + Duration::from_secs(60));
         repair(&mut b, &mut a, now + Duration::from_secs(9));
@@ -125,7 +124,8 @@ fn restart_with_earlier_clock_uses_later_generation() {
 /// leaves it with thousands of gaps until a peer confirms their expiry times.
 #[test]
 fn many_unconfirmed_values_are_confirmed_in_batches() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     for n in 0..20_000 {
         let ttl = (n % 2 == 0).then_some(HOUR);
         a.set(&key(&format!("{:05}", n * 7_919 % 20_000)), Value::bytes(&[7]).expect("short"), ttl, START)
@@ -144,14 +144,16 @@ fn many_unconfirmed_values_are_confirmed_in_batches() {
 /// writer ID.
 #[test]
 fn store_keeps_its_writer_after_partition() {
-    let (mut a, mut b) = (store("a"), store("b"));
+    let mut a = store("a");
+    let mut b = store("b");
     deliver(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
     a.on_heard(false, START);
     // Only the first of these writes reaches the peer.
     deliver(&a.set(&key("k"), number(2), None, START).expect("a register"), &mut b, START);
     a.set(&key("k"), number(3), None, START).expect("a register");
     a.set(&key("l"), number(4), None, START).expect("unused key");
-    assert!(a.on_heard(true, START) && !a.may_tell());
+    assert!(a.on_heard(true, START));
+    assert!(!a.may_tell());
     assert_sound(&a);
     assert_eq!((a.version().writes, a.seen_up_to(&writer("a", 1))), (4, 4));
     a.on_compared(Some(&b.request(None)));
@@ -179,7 +181,8 @@ fn unconfirmed_peer_does_not_confirm_expiry_times() {
     assert_eq!(b.deadline(), Some(START + HOUR / 2));
     repair(&mut ahead, &mut b, START + HOUR);
     assert_agree(&ahead, &b);
-    assert!(has_lock(&ahead) && ahead.deadline() > Some(START + HOUR + HOUR / 3));
+    assert!(has_lock(&ahead));
+    assert!(ahead.deadline() > Some(START + HOUR + HOUR / 3));
 }
 
 /// `Version::writes` must not decrease while the expiry time of the key `lock` is unconfirmed. The first
@@ -193,7 +196,8 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
         a.forget_saved();
         Store::load(newest(&a.save()), writer(name, 2), limits).expect("the records load")
     };
-    let (mut a, mut other) = (back("a"), back("c"));
+    let mut a = back("a");
+    let mut other = back("c");
     for early in ["a", "b"] {
         a.set(&key(early), number(1), None, START).expect("unused key");
     }
@@ -212,7 +216,9 @@ fn write_count_never_decreases_while_expiry_is_unconfirmed() {
 #[test]
 fn brief_request_receives_unconfirmed_write_that_superseded_another() {
     for is_restarted in [true, false] {
-        let (mut a, mut b, mut c) = (store("a"), store("b"), store("c"));
+        let mut a = store("a");
+        let mut b = store("b");
+        let mut c = store("c");
         deliver(&c.set(&key("idle"), number(0), None, START).expect("unused key"), &mut b, START);
         deliver(&a.set(&key("k"), number(1), None, START).expect("unused key"), &mut b, START);
         b.set(&key("k"), number(2), is_restarted.then_some(HOUR), START).expect("a register");

@@ -9,7 +9,8 @@ fn zone(services: &[[&str; 4]]) -> Zone {
         .iter()
         .enumerate()
         .map(|(at, [name, address, health, status])| {
-            let (id, url) = (format!("n{at:02}"), format!("ws://10.0.0.{at}:7700/gossip"));
+            let id = format!("n{at:02}");
+            let url = format!("ws://10.0.0.{at}:7700/gossip");
             let member = json!({ "id": id, "status": status, "generation": 1, "incarnation": 1, "tags": {},
             "address": url, "is_self": false, "linked": false });
             let service = json!({ "node": id, "name": name, "health": health, "reason": "",
@@ -88,7 +89,8 @@ fn names_resolve_to_healthiest_instances() {
 fn long_answers_are_shuffled_and_truncated() {
     let addresses: Vec<String> = (0..60).map(|at| format!("10.0.0.{at}")).collect();
     let services: Vec<_> = addresses.iter().map(|address| ["shop", address, "up", "alive"]).collect();
-    let (few, many) = (zone(&services[..10]), zone(&services));
+    let few = zone(&services[..10]);
+    let many = zone(&services);
     let [mut a, srv] = ["A", "SRV"].map(|kind| query("shop.service.rumormill.", kind));
     let shape = |it: Message| (it.metadata.truncation, it.answers.len(), it.additionals.len());
     assert_eq!(shape(ask(&a, Transport::Udp, &many)), (true, 29, 0));

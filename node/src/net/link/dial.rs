@@ -211,14 +211,13 @@ mod tests {
     #[test]
     fn loopback_node_does_not_join_name_that_resolves_to_remote_host() {
         let address = |text| Address::new(text).expect("a URL");
-        let (own, name) = (address("ws://127.0.0.1:7701/gossip"), address("ws://seed.test:7700/gossip"));
+        let own = address("ws://127.0.0.1:7701/gossip");
+        let name = address("ws://seed.test:7700/gossip");
         let reached = |remote: &str| check_reach(Some(&own), &name, remote.parse().expect("a number"));
         assert_eq!(reached("127.0.0.1"), Ok(()));
         // A documentation address (RFC 5737), which is never local.
         let why = reached("192.0.2.1").expect_err("a remote peer cannot reach a loopback address");
-        assert!(
-            why.contains("cannot reach this one at ws://127.0.0.1:7701") && why.contains("--advertise"),
-            "{why}"
-        );
+        assert!(why.contains("cannot reach this one at ws://127.0.0.1:7701"), "{why}");
+        assert!(why.contains("--advertise"), "{why}");
     }
 }

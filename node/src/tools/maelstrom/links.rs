@@ -129,7 +129,8 @@ impl Links {
                 Output::Close { link, refusal } => {
                     let Some(wire) = self.forget(link) else { continue };
                     log::closed(engine.id(), link, &wire.peer, &refusal);
-                    let (code, reason) = (Some(refusal.code.number()), refusal.reason.into_owned());
+                    let code = Some(refusal.code.number());
+                    let reason = refusal.reason.into_owned();
                     let part = Part::Close { link: wire.number, dialed: is_dialed(link), code, reason };
                     self.leave(wire.peer, part, now);
                 }

@@ -94,10 +94,13 @@ fn broadcast_stays_within_gossip_glomers_limits() {
     let mut latencies: Vec<u64> =
         writes.iter().map(|(write, missed)| (missed - write) * OPERATION_INTERVAL_MS).collect();
     latencies.sort_unstable();
-    let (median, longest) = (latencies[latencies.len() / 2], latencies[latencies.len() - 1]);
+    let median = latencies[latencies.len() / 2];
+    let longest = latencies[latencies.len() - 1];
     let per_operation = network.messages as f64 / OPERATIONS as f64;
     println!(
         "{per_operation:.1} messages per operation; stable latency: median {median} ms, maximum {longest} ms"
     );
-    assert!(per_operation < 20.0 && median < 1_000 && longest < 2_000);
+    assert!(per_operation < 20.0);
+    assert!(median < 1_000);
+    assert!(longest < 2_000);
 }
