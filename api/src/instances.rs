@@ -118,7 +118,10 @@ impl InstanceView {
     /// Returns the health and the reason that the member published, regardless of maintenance and of the
     /// member's status.
     pub fn own_health(&self) -> (Health, &str) {
-        self.reported.as_ref().map_or((self.health, &self.reason), |own| (own.health, &own.reason))
+        match &self.reported {
+            Some(own) => (own.health, &own.reason),
+            None => (self.health, &self.reason),
+        }
     }
 }
 

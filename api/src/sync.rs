@@ -33,7 +33,7 @@ pub struct SyncView {
 impl SyncView {
     /// Describes an engine's sync status at the engine's time `now`.
     pub fn new(status: &SyncStatus, now: Instant) -> Self {
-        let progressed_at = status.progressed_at.filter(|_| status.state != SyncState::Synced);
+        let progressed_at = if status.state == SyncState::Synced { None } else { status.progressed_at };
         Self {
             state: status.state,
             ready: status.is_ready,

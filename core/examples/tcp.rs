@@ -36,8 +36,10 @@ enum Wakeup {
 
 struct Driver {
     engine: Engine<Store>,
-    /// The Unix time and the monotonic time at startup.
-    began: (Duration, std::time::Instant),
+    /// The Unix time at startup.
+    unix_start: Duration,
+    /// The monotonic time at startup.
+    started_at: std::time::Instant,
     wakeups: Receiver<Wakeup>,
     /// The sending end of the driver loop's wakeup channel. Each I/O thread gets a clone.
     sender: Sender<Wakeup>,
@@ -51,17 +53,18 @@ impl Driver {
         // `Address` accepts only WebSocket URLs, so add a `ws://` prefix. The engine returns addresses to the
         // driver unchanged, and `dial` removes the prefix again.
         let address = |host_port: &str| Address::new(&format!("ws://{host_port}"));
-        let began = (SystemTime::now().duration_since(UNIX_EPOCH)?, std::time::Instant::now());
+        let unix_start = SystemTime::now().duration_since(UNIX_EPOCH)?;
+        let started_at = std::time::Instant::now();
         let id = NodeId::new(&listen.replace(':', "-"))?;
-        let generation = Generation(began.0.as_millis() as u64);
+        let generation = Generation(unix_start.as_millis() as u64);
         let config = EngineConfig {
             address: Some(address(listen)?),
             generation,
             join: join.map(address).transpose()?.into_iter().collect(),
             ..EngineConfig::new("tcp", id.clone())
         };
-        let now = Instant::from_micros(began.0.as_micros() as u64);
-        let engine = Engine::new(config, Store::new(id, generation), began.0.subsec_nanos().into(), now)?;
+        let now = Instant::from_micros(unix_start.as_micros() as u64);
+        let engine = Engine::new(config, Store::new(id, generation), unix_start.subsec_nanos().into(), now)?;
         let (sender, wakeups) = channel();
         let accepted = sender.clone();
         thread::spawn(move || {
@@ -69,7 +72,7 @@ impl Driver {
                 let _ = accepted.send(Wakeup::Connected(LinkId::Accepted(number), stream));
             }
         });
-        Ok(Self { engine, began, wakeups, sender, links: BTreeMap::new() })
+        Ok(Self { engine, unix_start, started_at, wakeups, sender, links: BTreeMap::new() })
     }
 
     /// Runs the node and passes each event to `on_event`. Stops when `on_event` returns `false`.
@@ -110,7 +113,7 @@ impl Driver {
     }
 
     fn now(&self) -> Instant {
-        Instant::from_micros((self.began.0 + self.began.1.elapsed()).as_micros() as u64)
+        Instant::from_micros((self.unix_start + self.started_at.elapsed()).as_micros() as u64)
     }
 
     fn dial(&self, link: LinkId, address: Address) {

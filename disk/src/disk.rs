@@ -110,7 +110,8 @@ pub struct Opened<M: Medium> {
 /// use rumormill_disk::{Disk, Folder};
 ///
 /// # let path = std::env::temp_dir().join(format!("rumormill-doctest-{}", std::process::id()));
-/// let (node, key) = (NodeId::new("a")?, Key::new("colour")?);
+/// let node = NodeId::new("a")?;
+/// let key = Key::new("colour")?;
 /// // Each start needs a new generation.
 /// let writer = |generation| Writer { node: node.clone(), generation: Generation(generation) };
 ///
@@ -147,7 +148,8 @@ impl<M: Medium> Disk<M> {
     /// generation), which must never have been used for a write before.
     pub fn open(medium: M, cluster: &str, writer: Writer, limits: Limits) -> Result<Opened<M>, OpenError> {
         let owner = Owner { cluster: cluster.to_owned(), node: writer.node.as_str().to_owned() };
-        let (pending, contacts) = Default::default();
+        let pending = BTreeMap::new();
+        let contacts = Vec::new();
         let mut disk =
             Self { file: None, medium, owner, has_commit: false, is_failing: false, pending, contacts };
         let mut set_aside = None;

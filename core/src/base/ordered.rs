@@ -204,7 +204,11 @@ impl<K> Set<K> {
 
     /// Removes and returns the smallest item.
     pub fn pop_first(&mut self) -> Option<K> {
-        (!self.is_empty()).then(|| self.0.0.remove(0).0)
+        if self.is_empty() {
+            return None;
+        }
+        let (first, ()) = self.0.0.remove(0);
+        Some(first)
     }
 
     /// Retains only the items for which `keeps` returns `true`.

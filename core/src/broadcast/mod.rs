@@ -52,12 +52,21 @@ pub(crate) struct Broadcast<S: State> {
     tree_until: Option<Instant>,
 }
 
+/// A range of the ring to which a peer must forward a broadcast.
+#[derive(Debug, Clone)]
+pub(crate) struct AssignedRange {
+    /// The peer, after which the range starts.
+    pub(crate) peer: NodeId,
+    /// The exclusive end of the range.
+    pub(crate) until: NodeId,
+}
+
 /// A forwarded update. `to` lists each receiver together with the end of its forwarding range.
 #[derive(Debug, Clone)]
 struct Forwarded<S: State> {
     at: Instant,
     news: Part<S::Delta>,
-    to: Vec<(NodeId, NodeId)>,
+    ranges: Vec<AssignedRange>,
 }
 
 /// How long a forwarded update is kept for resending. It should exceed the time needed to detect a broken
@@ -195,18 +204,18 @@ impl<S: State> Broadcast<S> {
         self.plumtree.due_graft(&self.recent, tuning.interval_us, now)
     }
 
-    /// Records that `news` was forwarded. `to` lists each receiver together with the end of its range.
+    /// Records that `news` was forwarded. `ranges` lists the receivers.
     pub(crate) fn record_forwarded(
         &mut self,
         news: &Part<S::Delta>,
-        to: Vec<(NodeId, NodeId)>,
+        ranges: Vec<AssignedRange>,
         now: Instant,
     ) {
-        if !to.is_empty() {
+        if !ranges.is_empty() {
             if self.forwarded.len() >= NEWS_MAX {
                 self.forwarded.pop_front();
             }
-            self.forwarded.push_back(Forwarded { at: now, news: news.clone(), to });
+            self.forwarded.push_back(Forwarded { at: now, news: news.clone(), ranges });
         }
     }
 
@@ -221,10 +230,10 @@ impl<S: State> Broadcast<S> {
     pub(crate) fn take_back(&mut self, from: &NodeId, now: Instant) -> Vec<(Part<S::Delta>, NodeId)> {
         let mut taken = Vec::new();
         for forward in self.forwarded.iter_mut().filter(|forward| now.since(forward.at) <= RESEND_WINDOW) {
-            if let Some(at) = forward.to.iter().position(|(id, _)| id == from) {
+            if let Some(at) = forward.ranges.iter().position(|range| range.peer == *from) {
                 let mut news = forward.news.clone();
                 S::join(&mut news.delta, now.since(forward.at), None);
-                taken.push((news, forward.to.swap_remove(at).1));
+                taken.push((news, forward.ranges.swap_remove(at).until));
             }
         }
         taken

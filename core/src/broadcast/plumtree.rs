@@ -62,8 +62,7 @@ pub(crate) struct Plumtree<S: State> {
     /// Announcements of writes that had not arrived yet, oldest first.
     announced: VecDeque<Announced>,
     graft_at: Option<Instant>,
-    /// The time and the sender of the announcement that caused the most recent graft.
-    grafted: Option<(Instant, NodeId)>,
+    last_graft: Option<Graft>,
     lateness: Lateness,
 }
 
@@ -94,6 +93,13 @@ impl Lateness {
     }
 }
 
+/// A request for writes that `peer` had announced.
+#[derive(Debug, Clone)]
+struct Graft {
+    peer: NodeId,
+    announced_at: Instant,
+}
+
 #[derive(Debug, Clone)]
 struct Announced {
     by: NodeId,
@@ -112,7 +118,7 @@ impl<S: State> Default for Plumtree<S> {
             news: VecDeque::new(),
             announced: VecDeque::new(),
             graft_at: None,
-            grafted: None,
+            last_graft: None,
             lateness: Lateness::default(),
         }
     }
@@ -265,7 +271,7 @@ impl<S: State> Plumtree<S> {
             let came = self.announced.iter().find(|announced| recent.contains(&announced.writes));
             came.map(|announced| announced.at)
         } else {
-            self.grafted.take_if(|(_, asked)| asked != from).map(|(at, _)| at)
+            self.last_graft.take_if(|graft| graft.peer != *from).map(|graft| graft.announced_at)
         };
         let Some(announced_at) = announced_at else { return };
         self.lateness.sample(now.since(announced_at));
@@ -350,7 +356,7 @@ impl<S: State> Plumtree<S> {
             return None;
         }
         let by = first.by.clone();
-        self.grafted = Some((first.at, by.clone()));
+        self.last_graft = Some(Graft { peer: by.clone(), announced_at: first.at });
         let is_requested = |announced: &Announced| announced.by == by;
         let (asked, others): (VecDeque<_>, _) =
             core::mem::take(&mut self.announced).into_iter().partition(is_requested);

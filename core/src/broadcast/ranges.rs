@@ -111,7 +111,8 @@ pub(crate) fn distances(count: u32, links_max: u32, gateways: u32) -> Vec<u32> {
         let mut offsets = Vec::new();
         let mut step = 1_u32;
         while step < count {
-            offsets.extend((1..=multiples).map(|it| step.saturating_mul(it)).take_while(|it| *it < count));
+            let level = (1..=multiples).map(|multiple| step.saturating_mul(multiple));
+            offsets.extend(level.take_while(|offset| *offset < count));
             step = step.saturating_mul(base);
         }
         offsets

@@ -41,10 +41,16 @@ pub(crate) struct RecentWrites {
     /// new writes.
     unannounced: Vec<WriteId>,
     announce_at: Option<Instant>,
-    /// A write whose rumor is still expected, and the time at which repair delivered it.
-    late: Option<(WriteId, Instant)>,
+    expected_rumor: Option<ExpectedRumor>,
     /// The last time that this node or a peer detected a lost rumor.
     lost_at: Option<Instant>,
+}
+
+/// A write that repair has delivered, and whose rumor has not arrived yet.
+#[derive(Debug, Clone)]
+struct ExpectedRumor {
+    write: WriteId,
+    repaired_at: Instant,
 }
 
 impl RecentWrites {
@@ -81,7 +87,7 @@ impl RecentWrites {
     pub(crate) fn on_rumor(&mut self, writes: &[WriteId]) {
         self.add(writes);
         self.unannounced.retain(|write| !writes.contains(write));
-        self.late.take_if(|(write, _)| writes.contains(write));
+        self.expected_rumor.take_if(|expected| writes.contains(&expected.write));
     }
 
     /// Returns `true` if a rumor was lost within the last `ANNOUNCE_ALL_FOR`.
@@ -96,7 +102,7 @@ impl RecentWrites {
     /// Starts waiting for the rumor of a write that anti-entropy delivered first. Only one such rumor is
     /// awaited at a time.
     pub(crate) fn expect_rumor(&mut self, write: WriteId, now: Instant) {
-        self.late.get_or_insert((write, now));
+        self.expected_rumor.get_or_insert(ExpectedRumor { write, repaired_at: now });
     }
 
     /// Records that a rumor was lost.
@@ -107,7 +113,8 @@ impl RecentWrites {
     /// Returns `true` if a loss should be reported to peers: the awaited rumor is at least `timeout` late,
     /// and no loss was recorded recently.
     pub(crate) fn take_loss(&mut self, timeout: Duration, now: Instant) -> bool {
-        let is_lost = self.late.take_if(|(_, since)| now.since(*since) >= timeout).is_some();
+        let overdue = self.expected_rumor.take_if(|expected| now.since(expected.repaired_at) >= timeout);
+        let is_lost = overdue.is_some();
         let should_forward = is_lost && !self.has_lost_within(ANNOUNCE_ALL_FOR / 2, now);
         if should_forward {
             self.on_loss(now);

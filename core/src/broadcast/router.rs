@@ -306,7 +306,8 @@ impl<S: State> Router<'_, S> {
         let own = &self.config.id;
         let whole_ring = |id: NodeId| (id.clone(), Some(id));
         let mut targets = without_ranges(self.attached(from));
-        match from.is_none().then(|| self.proxy()).flatten() {
+        let proxy = if from.is_none() { self.proxy() } else { None };
+        match proxy {
             Some(proxy) => targets.push(whole_ring(proxy)),
             None => targets.extend(self.divide((own, until.unwrap_or(own)), from, about, most)),
         }

@@ -68,7 +68,12 @@ impl Pace {
     /// Returns the time for which member records are batched.
     fn batch_window(self) -> Duration {
         let usual = self.pause().min(self.interval * 4) / RECORD_BATCHES;
-        usual.max(self.overload * DELAYS_PER_BATCH)
+        usual.max(self.overload_batch_window())
+    }
+
+    /// Returns the time for which an overloaded node batches member records, or zero without overload.
+    fn overload_batch_window(self) -> Duration {
+        self.overload * DELAYS_PER_BATCH
     }
 
     /// Returns `true` if the cluster is so large that its nodes can overload their machines by dialling each other.
@@ -130,7 +135,7 @@ impl Throttle {
     /// Returns `true` if the member list has not changed for a full interval, in addition to the time for which
     /// overloaded nodes batch changes.
     pub(crate) fn is_quiet(&self, pace: Pace, now: Instant) -> bool {
-        now.since(self.changed_at) >= pace.interval + pace.overload * DELAYS_PER_BATCH
+        now.since(self.changed_at) >= pace.interval + pace.overload_batch_window()
     }
 
     /// Records the cluster size at the start of a round.
@@ -222,8 +227,10 @@ impl Throttle {
 
     /// Returns the time at which the batched member records may be sent.
     pub(crate) fn batch_deadline(&self, pace: Pace) -> Option<Instant> {
-        let batch_sent_at = self.batch_sent_at.filter(|_| !self.gathering.is_empty());
-        batch_sent_at.map(|at| at + pace.batch_window())
+        if self.gathering.is_empty() {
+            return None;
+        }
+        Some(self.batch_sent_at? + pace.batch_window())
     }
 
     /// Removes and returns the deferred peers if their batch is due.

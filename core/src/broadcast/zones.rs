@@ -17,27 +17,34 @@ use alloc::vec::Vec;
 pub(crate) struct Zones {
     /// The name of the zone tag. An empty name disables zones.
     tag: String,
-    /// The hash of the member list and the `links_max` from which `rings` was built.
-    of: Option<(StateHash, u32)>,
+    built_from: Option<RingInputs>,
     /// The index in `rings` of each zone.
     indices: BTreeMap<String, usize>,
     /// The broadcast members of each ring, sorted by name.
     rings: Vec<Vec<NodeId>>,
 }
 
+/// The values that determine the rings, apart from the zone tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct RingInputs {
+    members_hash: StateHash,
+    links_max: u32,
+}
+
 impl Zones {
     /// Sets the name of the zone tag. It takes effect on the next call to `follow`.
     pub(crate) fn set_tag(&mut self, tag: &str) {
         self.tag = tag.into();
-        self.of = None;
+        self.built_from = None;
     }
 
     /// Rebuilds the rings if the member list, the tag or the link limit has changed.
     pub(crate) fn follow(&mut self, members: &Members, links_max: u32) {
-        let of = (members.hash(), links_max);
-        if self.of.replace(of) == Some(of) {
+        let inputs = RingInputs { members_hash: members.hash(), links_max };
+        if self.built_from == Some(inputs) {
             return;
         }
+        self.built_from = Some(inputs);
         self.indices.clear();
         self.rings.clear();
         if self.tag.is_empty() || !members.has_tags() {
@@ -162,7 +169,8 @@ mod tests {
         for (suspects, expected) in [("", "b"), ("b", "c"), ("bc", "b")] {
             let status =
                 |id: &NodeId| if suspects.contains(id.as_str()) { Status::Suspect } else { Status::Alive };
-            let members = all.iter().map(|it| Member { status: status(&it.id), ..it.clone() }).collect();
+            let members =
+                all.iter().map(|member| Member { status: status(&member.id), ..member.clone() }).collect();
             let mut zones = Zones::default();
             zones.set_tag("zone");
             zones.follow(&members, 64);

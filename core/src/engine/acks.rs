@@ -113,9 +113,11 @@ impl<S: State> Engine<S> {
             let next = STAGES.partition_point(|stage| stage.after <= now.since(wait.since));
             let stage = &STAGES[next - 1];
             let peers = self.select_acknowledgers(wait.count as usize, stage, now);
-            for peer in peers.iter().filter(|_| is_confirmed) {
-                if self.ack_waits.want(peer, &wait, stage.dials > 0, now) {
-                    self.outbox(peer).ack_request = true;
+            if is_confirmed {
+                for peer in &peers {
+                    if self.ack_waits.want(peer, &wait, stage.dials > 0, now) {
+                        self.outbox(peer).ack_request = true;
+                    }
                 }
             }
             let next_at = wait.since + STAGES.get(next).map_or(ACKS_TIMEOUT, |stage| stage.after);
@@ -202,8 +204,10 @@ impl<S: State> Engine<S> {
     pub(super) fn respond_to_ack_requests(&mut self, now: Instant) {
         for (peer, mut request) in core::mem::take(&mut self.ack_requests.0) {
             // A leaving node is about to discard its copy.
-            let link = self.links.preferred(&peer).filter(|_| self.lifecycle == Lifecycle::Running);
-            let Some(link) = link else { continue };
+            if self.lifecycle != Lifecycle::Running {
+                continue;
+            }
+            let Some(link) = self.links.preferred(&peer) else { continue };
             if self.links.get(link).is_none_or(|link| link.is_busy()) {
                 request.postpone(now);
             } else {

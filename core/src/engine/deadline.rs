@@ -45,17 +45,27 @@ const REPEATS_MAX: u32 = 20_000;
 /// Detects that the same timer keeps firing without progress, which would make the driver spin forever.
 #[derive(Debug, Clone, Default)]
 pub struct Watchdog {
-    last: Option<(Instant, Due)>,
+    last_timer: Option<Timer>,
     repeats: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Timer {
+    deadline: Instant,
+    kind: Due,
 }
 
 impl Watchdog {
     /// Records a timeout, given the result of [`Engine::due`]. Returns the timer once if it has repeated too
     /// often.
     pub fn on_timeout(&mut self, due: Option<(Instant, Due)>) -> Option<Due> {
-        self.repeats = if due == self.last { self.repeats.saturating_add(1) } else { 0 };
-        self.last = due;
-        due.filter(|_| self.repeats == REPEATS_MAX).map(|(_, what)| what)
+        let timer = due.map(|(deadline, kind)| Timer { deadline, kind });
+        self.repeats = if timer == self.last_timer { self.repeats.saturating_add(1) } else { 0 };
+        self.last_timer = timer;
+        if self.repeats != REPEATS_MAX {
+            return None;
+        }
+        Some(timer?.kind)
     }
 }
 

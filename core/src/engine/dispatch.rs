@@ -38,7 +38,7 @@ impl<S: State> Engine<S> {
             Input::GuestUp { link, codec, name } => self.on_browser_client_up(link, codec, name, now),
             Input::LinkDown { link, reason } => self.on_link_down(link, None, reason, now),
             Input::LinkFailed { link, failure, reason } => {
-                let refused = (failure == LinkFailure::Refused).then(|| self.links.dialled(link)).flatten();
+                let refused = if failure == LinkFailure::Refused { self.links.dialled(link) } else { None };
                 self.on_link_down(link, None, reason, now);
                 if let Some(peer) = refused {
                     self.on_refused_dial(&peer, now);

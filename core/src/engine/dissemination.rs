@@ -4,6 +4,7 @@
 //! messages and dials the neighbours. The [`Router`] selects the recipients.
 
 use super::{Engine, Lifecycle};
+use crate::broadcast::AssignedRange;
 use crate::broadcast::router::{Peers, Router, Targets};
 use crate::broadcast::throttle::Pace;
 use crate::config::Mode;
@@ -83,8 +84,9 @@ impl<S: State> Engine<S> {
     fn send_update(&mut self, news: &Part<S::Delta>, targets: Targets, now: Instant) {
         let mut forwarded = Vec::new();
         for (target, until) in targets {
-            self.outbox(&target).push(news, until.as_ref().map(|until| (&target, until)), now);
-            forwarded.extend(until.map(|until| (target, until)));
+            let range = until.map(|until| AssignedRange { peer: target.clone(), until });
+            self.outbox(&target).push(news, range.as_ref(), now);
+            forwarded.extend(range);
         }
         self.broadcast.record_forwarded(news, forwarded, now);
     }
@@ -201,11 +203,8 @@ impl<S: State> Engine<S> {
         let is_bulk = ids.len() > FORWARDED_RECORDS_MAX.max(self.membership.list().len() / FORWARDED_SHARE);
         for (target, until) in self.router().record_targets(ids, until, from, is_bulk) {
             if !is_bulk {
-                self.outbox(&target).queue_members(
-                    ids,
-                    patchable,
-                    until.as_ref().map(|until| (&target, until)),
-                );
+                let range = until.map(|until| AssignedRange { peer: target.clone(), until });
+                self.outbox(&target).queue_members(ids, patchable, range.as_ref());
             } else if self.links.preferred(&target).is_some() {
                 self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Tree });
             }

@@ -331,8 +331,10 @@ impl<S: State> Engine<S> {
         extensions: &Extensions,
         now: Instant,
     ) -> Result<Merged<S::Delta>, Refusal> {
-        let Some(peer) = self.sync_peer(from, extensions.sync).filter(|_| !self.first_sync.is_finished())
-        else {
+        if self.first_sync.is_finished() {
+            return self.merge(delta, from, now);
+        }
+        let Some(peer) = self.sync_peer(from, extensions.sync) else {
             return self.merge(delta, from, now);
         };
         let adopt = self.first_sync.adopts(peer).then_some(&extensions.deficit[..]);
@@ -406,7 +408,8 @@ impl<S: State> Engine<S> {
             Compare::Parts(hashes) => (Vec::new(), List::differing(members, &hashes)),
             Compare::Members { of, parts, hashes } => {
                 let (missing, wanted) = lists::differences(members, usize::from(of), &parts, hashes);
-                (missing, (!wanted.is_empty()).then_some(List::Wanted(wanted)))
+                let request = if wanted.is_empty() { None } else { Some(List::Wanted(wanted)) };
+                (missing, request)
             }
             Compare::Wanted(mut hashes) => {
                 sort(&mut hashes);

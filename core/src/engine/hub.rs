@@ -111,7 +111,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    /// Returns `true` if this node is a hub of the member. The first member of the ring stands in if all hubs are gone.
+    /// Returns `true` if this node must probe the outbound-only `member`. The member's hubs do that. If none of
+    /// them is active, the first member of the ring does.
     fn is_responsible_for(&self, member: &Member) -> bool {
         let members = self.membership.list();
         let mut hubs = member.hubs();

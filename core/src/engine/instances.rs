@@ -69,7 +69,9 @@ impl<S: State> Engine<S> {
                 self.instances.add_target(target.clone());
             }
             for Record(patch) in &sync.patches {
-                if let Some(before) = self.on_patch(from, patch).filter(|_| !fresh.contains(&patch.node)) {
+                if let Some(before) = self.on_patch(from, patch)
+                    && !fresh.contains(&patch.node)
+                {
                     fresh.push(patch.node.clone());
                     patchable.insert(patch.node.clone(), before);
                 }
@@ -117,7 +119,8 @@ impl<S: State> Engine<S> {
         if self.instances.missing().contains(&member.id) {
             self.request_list(&member.id, from);
         }
-        self.merge_member(Member { metadata, ..member }).then_some(before)
+        let has_changed = self.merge_member(Member { metadata, ..member });
+        has_changed.then_some(before)
     }
 
     /// Queues the response to a request, or defers it until this node has a newer list than the peer.
@@ -223,7 +226,11 @@ impl<S: State> Engine<S> {
                 sync.requests.push(ListVersion { node, generation, version });
             }
         }
-        (core::mem::take(&mut pending.confirm) || sync != InstanceSync::default()).then_some(sync)
+        let must_confirm = core::mem::take(&mut pending.confirm);
+        if !must_confirm && sync == InstanceSync::default() {
+            return None;
+        }
+        Some(sync)
     }
 
     /// Returns the extension for a message with these records. A record that summarises a list always gets
@@ -235,7 +242,10 @@ impl<S: State> Engine<S> {
         records: &[Record<MemberUpdate>],
     ) -> Option<InstanceSync> {
         let offers = !self.is_light_client() && records.iter().any(|Record(update)| has_list(&update.member));
-        let sync = sync.or_else(|| offers.then(InstanceSync::default))?;
+        if sync.is_none() && !offers {
+            return None;
+        }
+        let sync = sync.unwrap_or_default();
         Some(InstanceSync { asks: !self.instances.capable.contains(peer), ..sync })
     }
 }

@@ -67,8 +67,11 @@ impl<S: State> Engine<S> {
     /// Returns a summary of the messages pending for a peer, or `None` if there are none.
     pub fn backlog(&self, peer: &NodeId) -> Option<Backlog> {
         let outbox = self.pending.get(peer)?;
+        if outbox.is_empty() {
+            return None;
+        }
         let blocked = outbox.blocked();
-        (!outbox.is_empty()).then(|| Backlog {
+        Some(Backlog {
             payload: outbox.has_payload(),
             denied: blocked.is_some(),
             token_at: blocked.and_then(|purpose: Purpose| self.pending.limiter().ready_at(purpose)),

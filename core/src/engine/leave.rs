@@ -69,6 +69,13 @@ pub(super) enum Lifecycle {
     Stopped,
 }
 
+/// The member that is receiving the handoff, and its latest digest.
+#[derive(Debug, Clone)]
+pub(super) struct HandoffTarget<D> {
+    id: NodeId,
+    digest: D,
+}
+
 /// The progress of a handoff.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Handoff {
@@ -140,7 +147,7 @@ impl<S: State> Engine<S> {
             Lifecycle::HandingOff(_) => {
                 let may_stay = |member: &Member| member.id != self.config.id && member.status != Status::Left;
                 let may_stay = self.membership.list().iter().any(may_stay);
-                self.state.lacking(self.handoff_target.as_ref().map(|(_, theirs)| theirs), may_stay)
+                self.state.lacking(self.handoff_target.as_ref().map(|target| &target.digest), may_stay)
             }
             _ => self.left_behind,
         }
@@ -225,7 +232,7 @@ impl<S: State> Engine<S> {
             && handoff.targets.remove(peer)
         {
             handoff.answered.remove(peer);
-            self.handoff_target.take_if(|(handoff_target, _)| handoff_target == peer);
+            self.handoff_target.take_if(|target| target.id == *peer);
             self.select_handoff_targets(now);
         }
     }
@@ -258,7 +265,7 @@ impl<S: State> Engine<S> {
         {
             handoff.until = now + HANDOVER_MAX;
             handoff.retry_at = now + HANDOFF_RETRY;
-            self.handoff_target = Some((by.clone(), theirs.clone()));
+            self.handoff_target = Some(HandoffTarget { id: by.clone(), digest: theirs.clone() });
         }
     }
 

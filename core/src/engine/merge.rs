@@ -77,7 +77,8 @@ impl<S: State> Engine<S> {
     /// still joining.
     pub(super) fn update_origin(&mut self) {
         let members = self.membership.list();
-        let is_member = |address: &Address| members.iter().any(|it| it.address.as_ref() == Some(address));
+        let is_member =
+            |address: &Address| members.iter().any(|member| member.address.as_ref() == Some(address));
         let is_unsynced = match members.active_count() {
             0 | 1 => self.merges.was_started_with_seeds,
             _ => !self.has_caught_up(),
@@ -93,7 +94,7 @@ impl<S: State> Engine<S> {
     fn add_own_writers(&mut self) {
         let writers = self.state.writers().into_iter();
         let mut writers: Vec<_> =
-            writers.map(|it| (it.generation, hash::part(it.node.as_str(), &[]) as u32)).collect();
+            writers.map(|writer| (writer.generation, hash::part(writer.node.as_str(), &[]) as u32)).collect();
         sort(&mut writers);
         for (_, name) in writers.into_iter().take(OLDEST_WRITERS) {
             remember(&mut self.merges.origin, name, ORIGIN_MAX);

@@ -82,7 +82,7 @@ use crate::transport::seeds::Seeds;
 use crate::wire::{CloseCode, Message, Refusal, Report};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use leave::Lifecycle;
+use leave::{HandoffTarget, Lifecycle};
 use merge::Merges;
 use name_conflict::Newcomer;
 
@@ -156,8 +156,7 @@ pub struct Engine<S: State> {
     saved_contacts: Vec<Address>,
     last_number: u64,
     lifecycle: Lifecycle,
-    /// The current handoff target and its latest digest.
-    handoff_target: Option<(NodeId, S::Digest)>,
+    handoff_target: Option<HandoffTarget<S::Digest>>,
     left_behind: u64,
     /// Whether the outboxes may have changed since they were last flushed.
     must_flush: bool,

@@ -87,8 +87,11 @@ impl<S: State> Engine<S> {
     /// Describes the sender of a message for the first sync. Returns `None` for a browser client, which may
     /// forward only its own writes.
     pub(super) fn sync_peer<'a>(&self, id: &'a NodeId, flag: SyncFlag) -> Option<Peer<'a>> {
+        if self.links.is_browser_client(id) {
+            return None;
+        }
         let is_leaving = matches!(self.members().status(id), Some(Status::Leaving | Status::Left));
-        (!self.links.is_browser_client(id)).then_some(Peer { id, flag, is_leaving })
+        Some(Peer { id, flag, is_leaving })
     }
 
     /// Records that the store contains everything that the peer has.

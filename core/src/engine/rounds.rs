@@ -66,13 +66,13 @@ impl<S: State> Engine<S> {
         }
         let is_first = members.tree_position(&self.config.id) == Some(0);
         let orphaned = |member: &&Member| {
-            member.is_light_client()
-                && member.status.is_active()
-                && !self.links.is_linked(&member.id)
-                && match &member.relay {
-                    Some(relay) if *relay == self.config.id => true,
-                    relay => is_first && relay.as_ref().is_none_or(|relay| !members.is_active(relay)),
-                }
+            if !member.is_light_client() || !member.status.is_active() || self.links.is_linked(&member.id) {
+                return false;
+            }
+            match &member.relay {
+                Some(relay) if *relay == self.config.id => true,
+                relay => is_first && relay.as_ref().is_none_or(|relay| !members.is_active(relay)),
+            }
         };
         let orphans: Vec<NodeId> =
             self.membership.list().iter().filter(orphaned).map(|member| member.id.clone()).collect();

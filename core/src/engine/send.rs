@@ -227,10 +227,17 @@ impl<S: State> Engine<S> {
                 return Some(Outgoing::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer));
             }
             let part = self.state.delta(&theirs, now);
-            let notes =
-                part.as_ref().filter(|_| has_notes).map(|part| self.state.notes(&part.delta, Some(&theirs)));
-            let digest = (pull || part.is_none()).then(|| Record(summary(&mut self.state, Some(&theirs))));
-            let (delta, writes) = part.map_or((None, 0), |part| (Some(part.delta), part.writes.len()));
+            let notes = match &part {
+                Some(part) if has_notes => Some(self.state.notes(&part.delta, Some(&theirs))),
+                _ => None,
+            };
+            let digest = if pull || part.is_none() {
+                Some(Record(summary(&mut self.state, Some(&theirs))))
+            } else {
+                None
+            };
+            let writes = part.as_ref().map_or(0, |part| part.writes.len());
+            let delta = part.map(|part| part.delta);
             return Some(Outgoing {
                 writes,
                 notes: notes.unwrap_or_default(),
@@ -266,7 +273,7 @@ impl<S: State> Engine<S> {
         let instances = self.attach_instance_sync(id, sync, &records);
         let compare = list.map(|list| list.into_message(members));
         let outbox = self.pending.get_mut(id)?;
-        outbox.members_until = until.clone().filter(|_| !pending.is_empty());
+        outbox.members_until = if pending.is_empty() { None } else { until.clone() };
         outbox.members = pending;
         Some(Outgoing { until, instances, ..Outgoing::new(Message::Members { records, compare }, cause) })
     }

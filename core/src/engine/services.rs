@@ -181,7 +181,9 @@ impl<S: State> Engine<S> {
     }
 
     fn emit_service_events(&mut self, node: &NodeId, (was, old): Offer<'_>, (status, new): Offer<'_>) {
-        let find = |list: &[Arc<Instance>], id: &str| list.binary_search_by(|it| it.id.as_str().cmp(id)).ok();
+        let find = |list: &[Arc<Instance>], id: &str| {
+            list.binary_search_by(|instance| instance.id.as_str().cmp(id)).ok()
+        };
         for instance in new {
             let held_down = instance.held_down(status);
             let is_same = find(old, &instance.id)

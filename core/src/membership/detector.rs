@@ -298,7 +298,10 @@ impl Detector {
             for (id, Probe { helpers, nacks, is_direct_only, .. }) in failed {
                 // A relay that sent no negative acknowledgement suggests a fault at this node, so it worsens
                 // the local health score. Having no relay does so too.
-                let silent = helpers.filter(|helpers| *helpers > 0).map_or(1, |helpers| helpers - nacks);
+                let silent = match helpers {
+                    None | Some(0) => 1,
+                    Some(helpers) => helpers - nacks,
+                };
                 if !is_direct_only {
                     self.worsen(silent, tuning);
                 }
@@ -349,7 +352,8 @@ impl Detector {
         for probe in self.pending_probes.values_mut() {
             // If a probe began during the delay, extend its timeout only by the remainder of the delay.
             let late = late.min(now.since(probe.since));
-            (probe.since, probe.again_at) = (probe.since + late, probe.again_at + late);
+            probe.since = probe.since + late;
+            probe.again_at = probe.again_at + late;
             probe.held_at = probe.held_at.map(|at| at + late);
         }
         for relay in self.relays.values_mut() {

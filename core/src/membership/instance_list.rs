@@ -99,8 +99,15 @@ pub(crate) struct InstanceList {
     /// The results of the checks that apply to the whole member.
     pub(crate) node_checks: Vec<CheckResult>,
     entries: Map<String, Entry>,
-    /// The IDs that were removed after `floor`, each with the version that removed it, oldest first.
-    removed: Vec<(u64, String)>,
+    /// The IDs that were removed after `floor`, oldest first.
+    removed: Vec<Removal>,
+}
+
+/// The ID of a removed instance, and the version of the list that removed it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Removal {
+    version: u64,
+    id: String,
 }
 
 /// An instance, with upper bounds on the versions in which it changed.
@@ -213,7 +220,7 @@ impl InstanceList {
     /// Returns the patch for a peer whose list has at least the version `since`.
     pub(crate) fn patch(&self, node: &NodeId, since: u64) -> Patch {
         let since = if self.reaches_back_to(since) { since } else { 0 };
-        let removed = self.removed.iter().filter(|(version, _)| since != 0 && *version > since);
+        let removed = self.removed.iter().filter(|removal| since != 0 && removal.version > since);
         let changed = self.entries.values().filter(|entry| entry.changed > since).map(|entry| {
             let Entry { instance, defined, .. } = entry;
             if *defined > since { Change::Put(Record(instance.clone())) } else { Change::health(instance) }
@@ -224,7 +231,7 @@ impl InstanceList {
             since,
             version: self.version,
             checksum: checksum(self.instances()),
-            changes: removed.map(|(_, id)| Change::Remove(id.clone())).chain(changed).collect(),
+            changes: removed.map(|removal| Change::Remove(removal.id.clone())).chain(changed).collect(),
             tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
             node_checks: self.node_checks.clone(),
         }
@@ -258,12 +265,12 @@ impl InstanceList {
                 Change::Remove(id) => {
                     metadata::check_text("an ID", id).ok()?;
                     next.entries.remove(id);
-                    next.removed.push((version, id.clone()));
+                    next.removed.push(Removal { version, id: id.clone() });
                 }
             }
         }
         let forgotten = next.removed.drain(..next.removed.len().saturating_sub(REMOVED_MAX));
-        next.floor = forgotten.map(|(version, _)| version).fold(next.floor, u64::max);
+        next.floor = forgotten.map(|removal| removal.version).fold(next.floor, u64::max);
         if let Some(MemberTags(tags)) = &patch.tags {
             next.tags = Arc::new(tags.clone());
             next.tags_version = version;

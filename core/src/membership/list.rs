@@ -131,8 +131,8 @@ impl Members {
         self.0.in_tree.len() as u32
     }
 
-    /// Returns the number of members that share the work of failure detection, and at least 1. Client nodes do not
-    /// take part in it.
+    /// Returns the number of members that probe other members, which excludes client nodes. The result is at
+    /// least 1.
     pub(crate) fn prober_count(&self) -> u32 {
         self.tree_count().max(1)
     }

@@ -117,7 +117,7 @@ impl Membership {
         news.before = wrong.or(news.before);
         let News { before, after } = &news;
         debug_assert!(
-            before.as_ref().is_none_or(|it| it.metadata <= after.metadata),
+            before.as_ref().is_none_or(|before| before.metadata <= after.metadata),
             "the metadata version never decreases"
         );
         if before.is_none() {

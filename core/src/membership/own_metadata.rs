@@ -186,9 +186,6 @@ impl OwnMetadata {
     }
 
     fn store(&mut self, instance: Instance, now: Instant) {
-        let removal_delay = |instance: &Instance| {
-            instance.check.as_ref()?.deregister_after_ms.filter(|_| instance.service.health == Health::Down)
-        };
         let id = instance.id.clone();
         let delay = removal_delay(&instance);
         // Further failures do not postpone the removal.
@@ -218,6 +215,14 @@ fn check_record<'a>(
         bytes += instance.service.bytes();
     }
     if bytes > METADATA_BYTES_MAX { Err(InvalidMetadata::TooLarge) } else { Ok(()) }
+}
+
+/// Returns the time in milliseconds after which an instance is deregistered, if it is down and its check sets one.
+fn removal_delay(instance: &Instance) -> Option<u64> {
+    if instance.service.health != Health::Down {
+        return None;
+    }
+    instance.check.as_ref()?.deregister_after_ms
 }
 
 #[cfg(test)]
@@ -262,7 +267,7 @@ mod tests {
         assert_eq!(end, later + Duration::from_secs(1));
         assert!(own.expire(end));
         assert_eq!(own.deadline(), None);
-        let health: Vec<Health> = own.instances.values().map(|it| it.service.health).collect();
+        let health: Vec<Health> = own.instances.values().map(|instance| instance.service.health).collect();
         assert_eq!(health, [Health::Up, Health::Down]);
         assert_eq!(own.instances[&"web".to_owned()].service.reason, "TTL expired: no health update for 1 s");
         assert_eq!(own.register(web.into(), end), Ok(true), "it is up again");

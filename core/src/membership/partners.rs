@@ -90,7 +90,10 @@ impl Membership {
         let lost: Vec<&NodeId> = lost.map(|member| &member.id).collect();
         let pick = rng.below(lost.len() as u64) as usize;
         let is_due = rng.below(u64::from(self.list().prober_count())) < lost.len() as u64 * LOST_PROBERS;
-        lost.get(pick).filter(|_| is_due).map(|id| (*id).clone())
+        if !is_due {
+            return None;
+        }
+        lost.get(pick).map(|id| (*id).clone())
     }
 
     /// Returns a random sample of the suspects that still need confirmations.

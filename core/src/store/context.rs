@@ -38,7 +38,7 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// Maximum number of sequence number intervals that one message may cause the store to process. The intervals
 /// of the local and the received causal context are counted as in `Seen::len_with`. At this limit, the merged
@@ -52,30 +52,50 @@ pub(super) const WRITERS_MAX: usize = 1 << 18;
 
 /// The causal context for one writer: the sequence numbers seen in each key range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Parts")]
+#[serde(try_from = "UncheckedSeen")]
 pub(super) struct Seen {
     /// The sequence numbers seen in the first key range. That range covers all keys if the `from` field is
     /// empty.
     all: Runs,
-    /// The key ranges after the first, each as its inclusive start key and the sequence numbers seen in it. A
-    /// range ends where the next range starts. Adjacent ranges never have equal sequence numbers.
-    from: Vec<(Arc<str>, Runs)>,
+    /// The key ranges after the first. Adjacent ranges never have equal sequence numbers.
+    from: Vec<SeenRange>,
+}
+
+/// The sequence numbers seen in one key range. It is encoded as a tuple.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(from = "(Arc<str>, Runs)")]
+struct SeenRange {
+    /// The inclusive start key. The range ends where the next range starts.
+    start: Arc<str>,
+    runs: Runs,
+}
+
+impl From<(Arc<str>, Runs)> for SeenRange {
+    fn from((start, runs): (Arc<str>, Runs)) -> Self {
+        Self { start, runs }
+    }
+}
+
+impl Serialize for SeenRange {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.start, &self.runs).serialize(serializer)
+    }
 }
 
 /// A deserialized `Seen` whose ranges have not been validated yet.
 #[derive(Deserialize)]
-struct Parts {
+struct UncheckedSeen {
     all: Runs,
     #[serde(deserialize_with = "record::bounded::<WRITERS_MAX, _, _>")]
-    from: Vec<(Arc<str>, Runs)>,
+    from: Vec<SeenRange>,
 }
 
-impl TryFrom<Parts> for Seen {
+impl TryFrom<UncheckedSeen> for Seen {
     type Error = &'static str;
 
-    fn try_from(Parts { all, from }: Parts) -> Result<Self, Self::Error> {
-        let ascends =
-            from.first().is_none_or(|(start, _)| !start.is_empty()) && from.is_sorted_by(|a, b| a.0 < b.0);
+    fn try_from(UncheckedSeen { all, from }: UncheckedSeen) -> Result<Self, Self::Error> {
+        let ascends = from.first().is_none_or(|range| !range.start.is_empty())
+            && from.is_sorted_by(|a, b| a.start < b.start);
         if ascends { Ok(Self { all, from }) } else { Err("key ranges must be in ascending order") }
     }
 }
@@ -86,9 +106,9 @@ pub(super) static NOTHING: Seen = Seen { all: Runs::EMPTY, from: Vec::new() };
 impl Seen {
     /// Returns the sequence numbers seen in the key range that contains the entry key `place`.
     pub(super) fn at(&self, place: &str) -> &Runs {
-        match self.from.partition_point(|(start, _)| **start <= *place) {
+        match self.from.partition_point(|range| *range.start <= *place) {
             0 => &self.all,
-            n => &self.from[n - 1].1,
+            n => &self.from[n - 1].runs,
         }
     }
 
@@ -99,14 +119,14 @@ impl Seen {
 
     /// Returns the highest sequence number seen in any key range, or 0 if there is none.
     pub(super) fn last(&self) -> u32 {
-        let parts = self.from.iter().map(|(_, runs)| runs);
+        let parts = self.from.iter().map(|range| &range.runs);
         parts.chain([&self.all]).filter_map(Runs::last).max().unwrap_or(0)
     }
 
     /// Returns the highest `n` such that the sequence numbers `1..=n` have been seen in every key range, or 0
     /// if there is no such `n`.
     pub(super) fn up_to(&self) -> u32 {
-        let parts = self.from.iter().map(|(_, runs)| runs).chain([&self.all]);
+        let parts = self.from.iter().map(|range| &range.runs).chain([&self.all]);
         let up_to =
             |runs: &Runs| runs.iter().next().map_or(0, |(first, last)| if first == 1 { last } else { 0 });
         parts.map(up_to).min().unwrap_or(0)
@@ -120,7 +140,7 @@ impl Seen {
     /// Returns the number of intervals of consecutive sequence numbers, summed over all key ranges. Most
     /// operations on a `Seen` take time proportional to this number.
     pub(super) fn len(&self) -> usize {
-        self.all.len() + self.from.iter().map(|(_, runs)| runs.len()).sum::<usize>()
+        self.all.len() + self.from.iter().map(|range| range.runs.len()).sum::<usize>()
     }
 
     /// Returns the number of key ranges.
@@ -135,29 +155,29 @@ impl Seen {
     #[inline(never)]
     pub(super) fn len_with(&self, other: &Self) -> u64 {
         let len_at = |place: &str| (self.at(place).len() + other.at(place).len()) as u64;
-        let places = self.from.iter().chain(&other.from);
-        len_at("") + places.map(|(place, _)| len_at(place)).sum::<u64>()
+        let ranges = self.from.iter().chain(&other.from);
+        len_at("") + ranges.map(|range| len_at(&range.start)).sum::<u64>()
     }
 
     /// Marks `sequence` as seen in all key ranges. Call this only after the write has been applied. A write
     /// affects a single entry, so no other key range can still be missing it.
     pub(super) fn add_one(&mut self, sequence: u32) {
         self.all.insert(sequence, sequence);
-        self.from.iter_mut().for_each(|(_, runs)| runs.insert(sequence, sequence));
+        self.from.iter_mut().for_each(|range| range.runs.insert(sequence, sequence));
         self.merge_equal_ranges();
     }
 
     /// Marks the sequence numbers in `runs` as seen in all key ranges. Their writes must have been applied.
     pub(super) fn add(&mut self, runs: &Runs) {
         self.all.join(runs);
-        self.from.iter_mut().for_each(|(_, seen)| seen.join(runs));
+        self.from.iter_mut().for_each(|range| range.runs.join(runs));
         self.merge_equal_ranges();
     }
 
     /// Removes the sequence numbers in `runs` from all key ranges.
     pub(super) fn remove(&mut self, runs: &Runs) {
         self.all = self.all.without(runs);
-        self.from.iter_mut().for_each(|(_, seen)| *seen = seen.without(runs));
+        self.from.iter_mut().for_each(|range| range.runs = range.runs.without(runs));
         self.merge_equal_ranges();
     }
 
@@ -178,7 +198,7 @@ impl Seen {
             if place.is_empty() {
                 joined.all = runs;
             } else {
-                joined.from.push((place.into(), runs));
+                joined.from.push(SeenRange { start: place.into(), runs });
             }
             let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > place));
             next = [self.after(place), other.after(place)].into_iter().chain(bounds).flatten().min();
@@ -189,14 +209,14 @@ impl Seen {
 
     /// Returns the start of the first key range that begins after the entry key `place`.
     fn after(&self, place: &str) -> Option<&str> {
-        let at = self.from.partition_point(|(start, _)| **start <= *place);
-        self.from.get(at).map(|(start, _)| &**start)
+        let at = self.from.partition_point(|range| *range.start <= *place);
+        self.from.get(at).map(|range| &*range.start)
     }
 
     /// Merges adjacent key ranges that contain the same sequence numbers.
     fn merge_equal_ranges(&mut self) {
-        self.from.dedup_by(|next, before| next.1 == before.1);
-        if self.from.first().is_some_and(|(_, runs)| *runs == self.all) {
+        self.from.dedup_by(|next, before| next.runs == before.runs);
+        if self.from.first().is_some_and(|range| range.runs == self.all) {
             self.from.remove(0);
         }
     }
@@ -208,8 +228,8 @@ impl Seen {
         // Collect the sequence numbers from all key ranges and add them to `rest` in one step. Adding them
         // separately for each key range would take quadratic time.
         let mut more = Vec::new();
-        for (place, _) in self.from.iter().chain(&other.from).filter(|(place, _)| **place > *start) {
-            more.extend(self.at(place).without(other.at(place)).iter());
+        for range in self.from.iter().chain(&other.from).filter(|range| *range.start > *start) {
+            more.extend(self.at(&range.start).without(other.at(&range.start)).iter());
         }
         if !more.is_empty() {
             rest.join_all(&more);
@@ -220,7 +240,7 @@ impl Seen {
     /// Returns the sequence numbers that have been seen in every key range and are not in `other`.
     pub(super) fn everywhere_without(&self, other: &Runs) -> Runs {
         let first = self.all.without(other);
-        self.from.iter().fold(first, |common, (_, runs)| common.without(&common.without(runs)))
+        self.from.iter().fold(first, |common, range| common.without(&common.without(&range.runs)))
     }
 
     /// Returns `true` if `self` and `there` contain the same sequence numbers for the keys from `start`
@@ -232,7 +252,7 @@ impl Seen {
     /// Returns a copy of this causal context that is restricted to the keys in `start..end`.
     pub(super) fn between(&self, start: &str, end: Option<&str>) -> Self {
         let within = |place: &str| place > start && end.is_none_or(|end| place < end);
-        let from = self.from.iter().filter(|(place, _)| within(place));
+        let from = self.from.iter().filter(|range| within(&range.start));
         Self { all: self.at(start).clone(), from: from.cloned().collect() }
     }
 
@@ -240,7 +260,7 @@ impl Seen {
         if self.is_empty() {
             return 0;
         }
-        let parts = self.from.iter().map(|(start, runs)| part(start, &[identity, runs.hash()]));
+        let parts = self.from.iter().map(|range| part(&range.start, &[identity, range.runs.hash()]));
         parts.fold(chain(identity, self.all.hash()), |hash, part| hash ^ part)
     }
 }
@@ -483,7 +503,10 @@ mod tests {
                 let expected = if within { &in_a[n] | &in_b[n] } else { in_a[n].clone() };
                 assert_eq!(numbers(joined.at(places[n])), expected);
             }
-            assert!(joined.from.windows(2).all(|pair| pair[0].1 != pair[1].1), "adjacent ranges differ");
+            assert!(
+                joined.from.windows(2).all(|pair| pair[0].runs != pair[1].runs),
+                "adjacent ranges differ"
+            );
         }
     }
 }

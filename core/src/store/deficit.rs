@@ -11,7 +11,7 @@
 //! the deficit until the remaining batches arrive.
 
 use super::context::{SEEN_MAX, Seen, WRITERS_MAX};
-use super::delta::{Delta, read};
+use super::delta::{Delta, WriterContext, read};
 use super::{Merged, Store};
 use crate::base::record;
 use crate::id::Writer;
@@ -45,9 +45,11 @@ impl Store {
         };
         let start = asked.start();
         let mut target = Vec::new();
-        if let Some(inherited) = adopt.filter(|_| start.is_empty()) {
+        if let Some(inherited) = adopt
+            && start.is_empty()
+        {
             Encoded(target) = record::decode(inherited).map_err(|_| InvalidDelta("malformed sync target"))?;
-            for (id, seen, _) in &page.context {
+            for WriterContext { writer: id, seen, .. } in &page.context {
                 target.extend(delta.writers.get(*id as usize).map(|writer| (writer.clone(), seen.clone())));
             }
         }

@@ -18,7 +18,7 @@ use crate::state::InvalidDelta;
 use crate::time::Duration;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// Maximum number of writes covered by the rumors of one delta. The limit bounds the receiver's work, because
 /// rumors are applied individually. The engine sends about a thousand at most, and leaves further writes to
@@ -117,12 +117,8 @@ pub(super) struct Page {
     /// The number of values in the sender's store.
     pub(super) len: u64,
     /// The sender's causal context, for each writer for which it differs from the requester's.
-    ///
-    /// Each item contains the index in the delta's writer table, the sequence numbers seen in the batch's key
-    /// range, and the highest sequence number of a tombstone that the sender may have purged. In the first
-    /// batch of a repair, the sequence numbers cover all keys.
     #[serde(deserialize_with = "read::context")]
-    pub(super) context: Vec<(u32, Seen, u32)>,
+    pub(super) context: Vec<WriterContext>,
     /// The entries in which the requester is missing a write. Each entry lists all writes that the sender
     /// stores under that entry key.
     #[serde(deserialize_with = "read::entries")]
@@ -138,6 +134,30 @@ pub(super) struct Page {
     pub(super) doubts_ends: bool,
 }
 
+/// The causal context that a repair batch carries for one writer. It is encoded as a tuple.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(from = "(u32, Seen, u32)")]
+pub(super) struct WriterContext {
+    /// The index in the delta's writer table.
+    pub(super) writer: u32,
+    /// The sequence numbers seen in the batch's key range. In the first batch of a repair, they cover all keys.
+    pub(super) seen: Seen,
+    /// The highest sequence number of a tombstone that the sender may have purged.
+    pub(super) purged: u32,
+}
+
+impl From<(u32, Seen, u32)> for WriterContext {
+    fn from((writer, seen, purged): (u32, Seen, u32)) -> Self {
+        Self { writer, seen, purged }
+    }
+}
+
+impl Serialize for WriterContext {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.writer, &self.seen, self.purged).serialize(serializer)
+    }
+}
+
 /// A write in a repair batch: either the whole write, or only its ID if the requester has seen it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum PageWrite {
@@ -150,7 +170,8 @@ pub(super) enum PageWrite {
 /// Deserializers that limit the total size of each list, including nested lists.
 pub(super) mod read {
     use super::{
-        ENTRIES_MAX, PageWrite, Place, RUMOR_WRITES_MAX, Rumor, Runs, Seen, Vec, WRITERS_MAX, Writer, record,
+        ENTRIES_MAX, PageWrite, Place, RUMOR_WRITES_MAX, Rumor, Runs, Seen, Vec, WRITERS_MAX, Writer,
+        WriterContext, record,
     };
     use serde::{Deserialize, Deserializer};
 
@@ -162,8 +183,8 @@ pub(super) mod read {
         record::upto(d, WRITERS_MAX, |(_, seen): &(Writer, Seen)| seen.parts())
     }
 
-    pub(super) fn context<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<(u32, Seen, u32)>, D::Error> {
-        record::upto(d, WRITERS_MAX, |(_, seen, _): &(u32, Seen, u32)| seen.parts())
+    pub(super) fn context<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<WriterContext>, D::Error> {
+        record::upto(d, WRITERS_MAX, |context: &WriterContext| context.seen.parts())
     }
 
     pub(super) fn entries<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<(Place, Vec<PageWrite>)>, D::Error> {
@@ -273,9 +294,9 @@ impl Delta {
         let dot = Dot { writer: writer as u32, sequence };
         let at_place = self.rumors.iter().filter(|rumor| rumor.place == *place);
         let context = self.page.iter().flat_map(|page| &page.context);
-        let mut context = context.filter(|(id, ..)| *id == dot.writer);
+        let mut context = context.filter(|context| context.writer == dot.writer);
         at_place.flat_map(Rumor::dots).any(|item| item == dot)
-            || context.any(|(_, seen, _)| seen.at(place.as_str()).contains(sequence))
+            || context.any(|context| context.seen.at(place.as_str()).contains(sequence))
     }
 
     /// Subtracts `span` from the remaining TTLs in all rumors.
@@ -325,7 +346,7 @@ impl Delta {
         self.rumors.retain(|rumor| !rumor.writes.is_empty());
         let Some(page) = &mut self.page else { return };
         let is_kept = |writer: u32| is_kept(&Dot { writer, sequence: 0 });
-        page.context.retain(|(writer, ..)| is_kept(*writer));
+        page.context.retain(|context| is_kept(context.writer));
         page.others.iter_mut().for_each(|others| others.retain(|(writer, _)| is_kept(*writer)));
         page.entries.iter_mut().for_each(|(_, item)| item.retain(|item| is_kept(item.dot().writer)));
     }
@@ -370,7 +391,7 @@ impl Delta {
             rumor.dots_mut().try_for_each(|dot| renumber(&mut dot.writer))?;
         }
         let Some(page) = &mut self.page else { return Ok(()) };
-        page.context.iter_mut().try_for_each(|(writer, ..)| renumber(writer))?;
+        page.context.iter_mut().try_for_each(|context| renumber(&mut context.writer))?;
         page.others.iter_mut().flatten().try_for_each(|(writer, _)| renumber(writer))?;
         page.entries.iter_mut().flat_map(|(_, item)| item).try_for_each(|item| match item {
             PageWrite::Missed(sent) => renumber(&mut sent.dot.writer),

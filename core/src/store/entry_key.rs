@@ -59,8 +59,11 @@ impl Place {
         let (key, rest) = text.split_once('\0').ok_or("entry key has no separator")?;
         Key::check(key).map_err(|invalid| invalid.to_string())?;
         let mut kinds = Kind::ALL.iter().map(|kind| b'0' + *kind as u8);
-        let (Some(digit), true) = (rest.as_bytes().first(), rest.len() <= PART_BYTES_MAX) else {
-            return Err("entry key has no kind or is too long".into());
+        let digit = match rest.as_bytes().first() {
+            Some(digit) if rest.len() <= PART_BYTES_MAX => digit,
+            _ => {
+                return Err("entry key has no kind or is too long".into());
+            }
         };
         if !kinds.any(|kind| kind == *digit) {
             return Err("entry key has an unknown kind".into());

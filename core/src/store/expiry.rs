@@ -27,14 +27,16 @@ impl Store {
     pub(super) fn ends_at(&self) -> Option<Instant> {
         let next = [self.expiring.first(), self.deletes.first(), self.taken.first()];
         let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
-        self.surplus_tombstone().map(|_| self.now).or_else(|| next.min())
+        if self.surplus_tombstone().is_some() { Some(self.now) } else { next.min() }
     }
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn surplus_tombstone(&self) -> Option<Dot> {
         let values = self.entries.write_count() - self.deletes.len() - self.taken.len();
-        let is_more = self.deletes.len() > values + self.limits.deletes as usize;
-        self.deletes.first().filter(|_| is_more).map(|(_, dot)| *dot)
+        if self.deletes.len() <= values + self.limits.deletes as usize {
+            return None;
+        }
+        self.deletes.first().map(|(_, dot)| *dot)
     }
 
     /// Expires values and purges tombstones that are due, and returns the changes that readers can see.
@@ -72,7 +74,7 @@ impl Store {
         let (place, write) = self.find(dot)?;
         let content = Content::Deleted;
         let ends = self.forgotten_at(&content);
-        let change = self.change_by(&place, &[dot], Vec::new(), (ChangeCause::Expiry, None));
+        let change = self.change_by(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
         self.change(&place, &[], Vec::from([Write { ends, content, ..write }]));
         self.see_passed();
         change

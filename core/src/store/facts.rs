@@ -149,7 +149,7 @@ impl Store {
     }
 
     /// Records a visible change. `attribute_facts` fills in its sender.
-    pub(super) fn record_change(&mut self, change: &Change, (cause, dot): (ChangeCause, Option<Dot>)) {
+    pub(super) fn record_change(&mut self, change: &Change, cause: ChangeCause, dot: Option<Dot>) {
         let at = self.unix(self.now);
         let Some(ledger) = &mut self.ledger else { return };
         let write = dot.map(|dot| (self.context.writer(dot.writer).clone(), dot.sequence));
@@ -173,7 +173,7 @@ impl Store {
             let added = known.seen.everywhere_without(&ledger.reported[id as usize]);
             ledger.reported[id as usize].join(&added);
             for (first, last) in added.iter() {
-                let from = sender.filter(|_| id != self.own).cloned();
+                let from = if id == self.own { None } else { sender.cloned() };
                 ledger.push(at, Fact::Applied { writer: known.writer.clone(), first, last, from });
             }
         }

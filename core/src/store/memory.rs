@@ -122,7 +122,10 @@ impl Store {
     pub(super) fn excess_tombstone(&self) -> Option<Dot> {
         let max = self.memory.max?;
         let allowed = max.saturating_sub(self.memory()).max(max / TOMBSTONE_DIVISOR);
-        self.deletes.first().filter(|_| self.tombstone_memory() > allowed).map(|(_, dot)| *dot)
+        if self.tombstone_memory() <= allowed {
+            return None;
+        }
+        self.deletes.first().map(|(_, dot)| *dot)
     }
 
     /// Purges the oldest tombstones while tombstones use more memory than allowed, up to

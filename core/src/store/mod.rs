@@ -119,7 +119,8 @@ pub type Merged = state::Merged<Delta>;
 ///
 /// let mut a = Store::new(NodeId::new("a")?, Generation(1));
 /// let mut b = Store::new(NodeId::new("b")?, Generation(1));
-/// let (hits, now) = (Key::new("hits")?, Instant::ZERO);
+/// let hits = Key::new("hits")?;
+/// let now = Instant::ZERO;
 ///
 /// // Each replica increments the counter concurrently, and then merges the other's update.
 /// let from_a = a.increment(&hits, 2, None, now)?.1.news.expect("a write produces an update");
@@ -306,8 +307,8 @@ impl Store {
     /// `more`. No write may be in both lists. Every addition or removal of a stored write goes through this
     /// function.
     fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
-        let cause = facts::cause_of(&more);
-        self.change_by(place, gone, more, cause)
+        let (cause, causing_write) = facts::cause_of(&more);
+        self.change_by(place, gone, more, cause, causing_write)
     }
 
     /// Like `change`, with the cause that the facts report.
@@ -316,7 +317,8 @@ impl Store {
         place: &Place,
         gone: &[Dot],
         more: Vec<Write>,
-        cause: (ChangeCause, Option<Dot>),
+        cause: ChangeCause,
+        causing_write: Option<Dot>,
     ) -> Option<Change> {
         self.unsaved.note_place(place);
         more.iter().for_each(|write| self.note_write(place, write));
@@ -335,8 +337,11 @@ impl Store {
         if let Some(recorded) = recorded {
             self.report_change(place, recorded, &removed, before, after);
         }
-        let change = (before != after).then(|| Change { key: Key::stored(place.key()), kind })?;
-        self.record_change(&change, cause);
+        if before == after {
+            return None;
+        }
+        let change = Change { key: Key::stored(place.key()), kind };
+        self.record_change(&change, cause, causing_write);
         Some(change)
     }
 
@@ -549,7 +554,7 @@ impl State for Store {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.excess_tombstone().map(|_| self.now).or_else(|| self.ends_at())
+        if self.excess_tombstone().is_some() { Some(self.now) } else { self.ends_at() }
     }
 
     fn expire(&mut self, now: Instant) -> Vec<Change> {

@@ -235,10 +235,14 @@ impl Recording {
     /// Returns the origin of the current change and a copy of its new writes, if it is recorded.
     pub(super) fn begin(&mut self, place: &Place, added: &[Write]) -> Option<(ChangeSource, Siblings)> {
         let source = core::mem::take(&mut self.source);
-        self.covers(place).then(|| match added {
-            [write] => (source, Siblings::One(write.clone())),
-            _ => (source, Siblings::Many(added.into())),
-        })
+        if !self.covers(place) {
+            return None;
+        }
+        let siblings = match added {
+            [write] => Siblings::One(write.clone()),
+            _ => Siblings::Many(added.into()),
+        };
+        Some((source, siblings))
     }
 }
 

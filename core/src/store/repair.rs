@@ -41,7 +41,7 @@
 //! context but not in that list, and removes it.
 
 use super::context::{NOTHING, Seen};
-use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table};
+use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table, WriterContext};
 use super::entry_key::Place;
 use super::recorder::{ChangeSource, KeyRange};
 use super::runs::Runs;
@@ -130,8 +130,12 @@ impl Store {
         self.fill(&mut page, start, &lacking, 32 * differing.len(), now);
         // The first batch carries the causal context for all keys, not only for its own key range. A starting
         // node uses it to learn which writes its first sync must deliver.
-        let end = page.end.clone().filter(|_| !start.is_empty());
-        let context = |id| (id, self.seen_of(id).between(start, end.as_deref()), self.context.get(id).purged);
+        let end = if start.is_empty() { None } else { page.end.clone() };
+        let context = |writer| WriterContext {
+            writer,
+            seen: self.seen_of(writer).between(start, end.as_deref()),
+            purged: self.context.get(writer).purged,
+        };
         page.context = differing.into_iter().map(context).collect();
         let item = page.entries.iter().flat_map(|(_, item)| item).map(PageWrite::dot);
         let writes = item.filter(|dot| lacks(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
@@ -187,7 +191,9 @@ impl Store {
                 bytes += 3 * entry.len();
             }
         }
-        page.others = page.others.take().map(|_| by_writer(others));
+        if page.others.is_some() {
+            page.others = Some(by_writer(others));
+        }
     }
 
     /// Returns the entry keys of the writes in `lacking`, from `start` onwards, by looking up each write ID.
@@ -221,7 +227,7 @@ impl Store {
     fn address(&self, mut page: Page, question: &Question) -> Delta {
         let mut table = Table::default();
         let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
-        page.context.iter_mut().for_each(|(id, ..)| number(id));
+        page.context.iter_mut().for_each(|context| number(&mut context.writer));
         page.others.iter_mut().flatten().for_each(|(id, _)| number(id));
         for item in page.entries.iter_mut().flat_map(|(_, item)| item) {
             match item {
@@ -231,7 +237,11 @@ impl Store {
         }
         let mut writers = table.writers;
         for (writer, _) in question.seen.iter().filter(|(writer, _)| self.context.find(writer).is_none()) {
-            page.context.push((writers.len() as u32, NOTHING.clone(), 0));
+            page.context.push(WriterContext {
+                writer: writers.len() as u32,
+                seen: NOTHING.clone(),
+                purged: 0,
+            });
             writers.push(writer.clone());
         }
         Delta { writers, rumors: Vec::new(), page: Some(page) }
@@ -250,7 +260,7 @@ impl Store {
     /// of the writer with that local index.
     pub(super) fn take(&mut self, page: Page, only: Option<u32>, merged: &mut Merged, news: &mut Vec<Rumor>) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
-        let asked = self.questions.find(page.number).filter(|_| page.asker == *self.writer());
+        let asked = if page.asker == *self.writer() { self.questions.find(page.number) } else { None };
         let Some(asked) = asked else {
             // A batch contains only differences from the sync request, and this store no longer has a record
             // of that request. Ignore the batch and report that there is more to fetch, so that the caller
@@ -259,8 +269,11 @@ impl Store {
             return;
         };
         let start = asked.start();
-        let context: Map<u32, (Seen, u32)> =
-            page.context.into_iter().map(|(id, seen, purged)| (id, (seen, purged))).collect();
+        let context: Map<u32, (Seen, u32)> = page
+            .context
+            .into_iter()
+            .map(|context| (context.writer, (context.seen, context.purged)))
+            .collect();
         if self.doubt.is_open() {
             let item =
                 page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
@@ -269,8 +282,10 @@ impl Store {
         }
         let known = self.context.clone();
         let has_sender_seen = |place: &Place, dot: Dot| {
-            let asked = || asked.seen(dot.writer, known.get(dot.writer));
-            let seen = context.get(&dot.writer).map_or_else(asked, |(seen, _)| seen);
+            let seen = match context.get(&dot.writer) {
+                Some((seen, _)) => seen,
+                None => asked.seen(dot.writer, known.get(dot.writer)),
+            };
             seen.at(place.as_str()).contains(dot.sequence)
         };
 
@@ -284,7 +299,9 @@ impl Store {
             for write in here {
                 if has_sender_seen(place, write.dot) && !stands_there(write.dot) {
                     gone.push(write.dot);
-                    forgotten.extend((write.ends != NEVER).then_some(write.dot));
+                    if write.ends != NEVER {
+                        forgotten.push(write.dot);
+                    }
                 }
             }
             gone

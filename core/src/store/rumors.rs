@@ -162,7 +162,7 @@ impl Store {
         let ids: Vec<u32> = delta.writers.iter().zip(taken).map(id).collect();
         delta.renumber(&ids)?;
         let context = delta.page.iter().flat_map(|page| &page.context);
-        let mut pairs = context.map(|(id, seen, _)| (&self.context.get(*id).seen, seen));
+        let mut pairs = context.map(|theirs| (&self.context.get(theirs.writer).seen, &theirs.seen));
         let runs = pairs.clone().map(|(ours, theirs)| ours.len_with(theirs)).sum::<u64>();
         // Reject a delta that would make the causal context exceed the decoder's size limits. Otherwise peers
         // could not decode this node's messages, and this node could not load its own data after a restart.

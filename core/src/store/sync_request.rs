@@ -129,6 +129,20 @@ fn group(identity: u64, groups: usize) -> usize {
     (identity % groups as u64) as usize
 }
 
+impl RequesterContext<'_> {
+    /// Returns `true` if the requester may have seen other writes of the writer `id` than `ours`. Its request covers
+    /// the keys from `start` onwards.
+    fn may_differ(&self, id: u32, ours: &Seen, start: &str) -> bool {
+        if self.differing.contains(&id) {
+            return true;
+        }
+        let Some(theirs) = self.seen.get(&id) else { return false };
+        // A request that starts in the middle of the key space does not describe earlier keys. Assume that the
+        // stores differ for every writer that it lists.
+        !start.is_empty() || !ours.is_same(theirs, start)
+    }
+}
+
 impl Store {
     /// Creates a sync request and records it as outstanding. The response may be delayed or lost.
     ///
@@ -148,20 +162,14 @@ impl Store {
         let theirs = peer.map(|question| self.theirs(question));
         let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
         // If a repair is in progress, this request lists at least the same writers as the previous request.
-        let before = self.questions.asked.back().filter(|_| !is_first).cloned();
+        let before = if is_first { None } else { self.questions.asked.back().cloned() };
+        let peer_start = peer.map_or("", |question| &question.start);
+        let was_listed = |id: u32| before.as_ref().is_some_and(|before| before.named.contains_key(&id));
         let is_needed = |id: u32, known: &Known| {
-            let differs = |theirs: &RequesterContext<'_>| {
-                let from = peer.map_or("", |question| &question.start);
-                let seen = theirs.seen.get(&id);
-                // If the peer's request starts in the middle of the key space, it does not describe earlier
-                // keys. Assume that the stores differ for every writer that it lists.
-                let is_other = |seen: &&Seen| !from.is_empty() || !known.seen.is_same(seen, from);
-                theirs.differing.contains(&id) || seen.is_some_and(is_other)
-            };
             let is_new = !known.seen.is_empty() && self.now.since(known.seen_at) < NAMED_FOR;
             is_new
-                || theirs.as_ref().is_some_and(differs)
-                || before.as_ref().is_some_and(|before| before.named.contains_key(&id))
+                || was_listed(id)
+                || theirs.as_ref().is_some_and(|theirs| theirs.may_differ(id, &known.seen, peer_start))
         };
         let is_named = |id: u32, known: &Known| {
             if leaves_out {
@@ -172,7 +180,7 @@ impl Store {
             known.is_last_generation
                 || past_lives <= self.limits.named as usize
                 || theirs.as_ref().is_some_and(differs)
-                || before.as_ref().is_some_and(|before| before.named.contains_key(&id))
+                || was_listed(id)
         };
         let mut named = Map::new();
         let mut seen = Vec::new();

@@ -69,7 +69,7 @@ pub(super) struct Unconfirmed {
     last: u32,
     /// The entry key and fingerprint of each local write since the last contact with a peer. The first item
     /// belongs to the sequence number `fingerprints_from`.
-    fingerprints: Vec<(Place, u64)>,
+    fingerprints: Vec<LocalWrite>,
     fingerprints_from: u32,
     /// The time until which the store waits for a peer to confirm that the recent local writes did not reuse
     /// sequence numbers. `None` if the store is not waiting.
@@ -86,6 +86,13 @@ pub(super) struct Unconfirmed {
     /// The number of writes seen, including unconfirmed writes. It is reported as `Version::writes`, which
     /// must not decrease when writes are temporarily removed from the causal context.
     had: u64,
+}
+
+/// Distinguishes a local write from another write with the same sequence number.
+#[derive(Debug, Clone)]
+struct LocalWrite {
+    place: Place,
+    fingerprint: u64,
 }
 
 /// Returns a hash that distinguishes two different writes that have the same write ID and entry key.
@@ -174,7 +181,8 @@ impl Unconfirmed {
 
     /// Returns the next time at which the store stops waiting for a peer to confirm writes or expiry times.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.expiries_until.into_iter().chain(self.own_until.filter(|_| self.has_own())).min()
+        let own_until = if self.has_own() { self.own_until } else { None };
+        self.expiries_until.into_iter().chain(own_until).min()
     }
 }
 
@@ -229,7 +237,8 @@ impl Store {
     /// confirmation.
     fn begin_confirmation(&mut self) {
         self.questions.forget();
-        (self.repair.cursor, self.repair.mends) = Default::default();
+        self.repair.cursor = Default::default();
+        self.repair.mends = false;
     }
 
     /// Removes the sequence numbers in `runs` from the causal context of `writer`. The total number of writes
@@ -259,10 +268,16 @@ impl Store {
         let seen = &self.context.get(id).seen;
         let doubt = &self.doubt;
         let dot = |sequence| Dot { writer: id, sequence };
-        let ends = doubt.expiries_until.map(|_| doubt.by_clock.range(dot(0)..=dot(u32::MAX)));
-        let ends = ends.into_iter().flatten().map(|(dot, _)| (dot.sequence, dot.sequence));
-        let own = Some((doubt.first, doubt.last)).filter(|_| doubt.has_own() && doubt.writer == id);
-        let runs: Runs = ends.chain(own).collect();
+        let mut intervals = Vec::new();
+        if doubt.expiries_until.is_some() {
+            for (dot, _) in doubt.by_clock.range(dot(0)..=dot(u32::MAX)) {
+                intervals.push((dot.sequence, dot.sequence));
+            }
+        }
+        if doubt.has_own() && doubt.writer == id {
+            intervals.push((doubt.first, doubt.last));
+        }
+        let runs = Runs::from_iter(intervals);
         if runs.is_empty() {
             return Cow::Borrowed(seen);
         }
@@ -283,7 +298,7 @@ impl Store {
         if dot.writer == doubt.writer {
             doubt.last = dot.sequence;
             if doubt.fingerprints.len() < FINGERPRINTS_MAX {
-                doubt.fingerprints.push((place.clone(), fingerprint(write)));
+                doubt.fingerprints.push(LocalWrite { place: place.clone(), fingerprint: fingerprint(write) });
             }
             if doubt.own_until.is_some() {
                 doubt.had = had + 1;
@@ -340,7 +355,7 @@ impl Store {
         for (place, sent) in came.filter(|(_, sent)| self.doubt.is_own(sent.dot)) {
             let number = sent.dot.sequence;
             match self.doubt.fingerprints.get((number - self.doubt.fingerprints_from) as usize) {
-                Some(ours) if ours.0 == *place && ours.1 == fingerprint(sent) => {
+                Some(ours) if ours.place == *place && ours.fingerprint == fingerprint(sent) => {
                     same = same.max(Some(number))
                 }
                 Some(_) => other = Some(other.map_or(number, |other| other.min(number))),

@@ -298,7 +298,11 @@ impl Request {
             self.repair_at = Some(now + REPAIR_AFTER);
             return Some(Response::Ack);
         }
-        self.repair_at.take_if(|at| *at <= now).map(|_| Response::Repair)
+        if self.repair_at? > now {
+            return None;
+        }
+        self.repair_at = None;
+        Some(Response::Repair)
     }
 
     /// Postpones the repair, because the link cannot take a message now.

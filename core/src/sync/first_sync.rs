@@ -251,7 +251,9 @@ impl FirstSync {
             self.status.progressed_at = Some(now);
             // A peer that is itself missing data would understate the size of the transfer.
             let is_whole = matches!(peer.flag, SyncFlag::SYNCED | SyncFlag::STARTING);
-            self.status.progress = more.filter(|_| is_whole).or(self.status.progress);
+            if is_whole && more.is_some() {
+                self.status.progress = more;
+            }
         }
         if batch.is_first && self.adopts(peer) {
             self.sources.push(peer.id.clone());
@@ -282,8 +284,14 @@ impl FirstSync {
         let (state, deadline) = self.evaluate(facts, now);
         self.deadline = deadline;
         self.status.is_ready |= matches!(state, SyncState::Synced | SyncState::Incomplete);
-        self.status.progress.take_if(|_| !facts.has_deficit);
-        (core::mem::replace(&mut self.status.state, state) != state).then_some(state)
+        if !facts.has_deficit {
+            self.status.progress = None;
+        }
+        if self.status.state == state {
+            return None;
+        }
+        self.status.state = state;
+        Some(state)
     }
 
     /// Returns `true` if the node is ready, or would be after running for `uptime` without further input.

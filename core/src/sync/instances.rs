@@ -207,18 +207,19 @@ impl InstanceLists {
     /// Returns `true` if the first sync has yet to receive the instances of an active member.
     pub(crate) fn is_awaited(&self, members: &Members) -> bool {
         let is_unmet = |(id, (generation, version)): (&NodeId, &(Generation, u64))| {
-            members.member(id).is_none_or(|member| {
-                let reached = match member.metadata.generation == member.generation {
-                    _ if has_list(member) => self.version(member),
-                    true => member.metadata.version,
-                    false => 0,
-                };
-                member.status.is_active() && (member.generation, reached) < (*generation, *version)
-            })
+            let Some(member) = members.member(id) else { return true };
+            let reached = if has_list(member) {
+                self.version(member)
+            } else if member.metadata.generation == member.generation {
+                member.metadata.version
+            } else {
+                0
+            };
+            member.status.is_active() && (member.generation, reached) < (*generation, *version)
         };
         // Released nodes send no targets, but they relay the records that reveal a list.
         let has_no_list = |id: &NodeId| {
-            members.member(id).is_some_and(|it| it.status.is_active() && self.get(it).is_none())
+            members.member(id).is_some_and(|member| member.status.is_active() && self.get(member).is_none())
         };
         !self.is_complete && (self.targets.iter().any(is_unmet) || self.missing.iter().any(has_no_list))
     }

@@ -42,8 +42,11 @@ impl List {
         let ours = members.part_hashes(of);
         let differing = (0..).zip(ours.iter().zip(theirs)).filter(|(_, (ours, theirs))| ours != theirs);
         let parts: Vec<u16> = differing.map(|(part, _)| part).collect();
+        if parts.is_empty() {
+            return None;
+        }
         let is_too_coarse = members.parts() > 4 * of;
-        (!parts.is_empty()).then_some(if is_too_coarse { Self::Parts } else { Self::Members(of, parts) })
+        Some(if is_too_coarse { Self::Parts } else { Self::Members(of, parts) })
     }
 
     /// Builds the wire message from the current member list.

@@ -6,7 +6,7 @@
 
 use super::PendingInstances;
 use super::lists::List;
-use crate::broadcast::{NEWS_MAX, ranges};
+use crate::broadcast::{AssignedRange, NEWS_MAX, ranges};
 use crate::config::Mode;
 use crate::id::NodeId;
 use crate::ordered::Map;
@@ -118,11 +118,10 @@ impl<S: State> Outbox<S> {
 
     /// Queues an update, and coalesces it with any pending updates.
     ///
-    /// `until` contains this peer's name and the end of its forwarding range, or is `None` if no range is
-    /// assigned.
-    pub(crate) fn push(&mut self, more: &Part<S::Delta>, until: Option<(&NodeId, &NodeId)>, now: Instant) {
+    /// `range` is this peer's forwarding range, if it has been assigned one.
+    pub(crate) fn push(&mut self, more: &Part<S::Delta>, range: Option<&AssignedRange>, now: Instant) {
         let Some(News { at, part, until: waiting }) = &mut self.news else {
-            let until = until.map(|(_, until)| until.clone());
+            let until = range.map(|range| range.until.clone());
             self.news = Some(News { at: now, part: more.clone(), until });
             return;
         };
@@ -130,11 +129,13 @@ impl<S: State> Outbox<S> {
         part.writes.extend(&more.writes);
         *at = now;
         // The coalesced update gets the larger range, or no range if either update has none.
-        *waiting =
-            waiting.take().zip(until).map(|(waiting, (peer, until))| ranges::further(peer, waiting, until));
+        *waiting = match (waiting.take(), range) {
+            (Some(until), Some(range)) => Some(ranges::further(&range.peer, until, &range.until)),
+            _ => None,
+        };
     }
 
-    /// Queues member records for broadcast. `until` has the same meaning as in `push`.
+    /// Queues member records for broadcast. `range` has the same meaning as in `push`.
     ///
     /// `patchable` contains the members of which only the instance list has changed, each with its previous
     /// version. A patch can replace their record, unless the record is already pending.
@@ -142,7 +143,7 @@ impl<S: State> Outbox<S> {
         &mut self,
         ids: &[NodeId],
         patchable: &Map<NodeId, u64>,
-        until: Option<(&NodeId, &NodeId)>,
+        range: Option<&AssignedRange>,
     ) {
         for id in ids {
             match patchable.get(id) {
@@ -152,7 +153,7 @@ impl<S: State> Outbox<S> {
             };
         }
         self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
-        if let Some((peer, until)) = until {
+        if let Some(AssignedRange { peer, until }) = range {
             let waiting = self.members_until.take().unwrap_or_else(|| until.clone());
             self.members_until = Some(ranges::further(peer, waiting, until));
         }

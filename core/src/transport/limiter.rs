@@ -74,7 +74,10 @@ impl Limiter {
     pub fn tokens(&self, now: Instant) -> Option<u32> {
         let mut copy = self.clone();
         copy.refill(now);
-        (!matches!(self.config, LimiterConfig::Unlimited)).then_some((copy.microtokens / TOKEN) as u32)
+        match self.config {
+            LimiterConfig::Unlimited => None,
+            _ => Some((copy.microtokens / TOKEN) as u32),
+        }
     }
 
     /// Returns the earliest time at which a token is available for this purpose, which may be in the past.
@@ -150,10 +153,20 @@ mod tests {
         assert_eq!(limiter.tokens(at(60_000)), Some(3), "never above its capacity");
     }
 
+    fn count_granted(limiter: &mut Limiter, attempts: u32, purpose: Purpose, now: Instant) -> u32 {
+        let mut granted = 0;
+        for _ in 0..attempts {
+            if limiter.take(purpose, now) {
+                granted += 1;
+            }
+        }
+        granted
+    }
+
     #[test]
     fn window_resets_like_riak_core() {
         let mut limiter = Limiter::new(LimiterConfig::RIAK, at(0));
-        let granted = (0..100).filter(|_| limiter.take(Purpose::Eager, at(9_999))).count();
+        let granted = count_granted(&mut limiter, 100, Purpose::Eager, at(9_999));
         assert_eq!(granted, 45);
         assert_eq!(limiter.ready_at(Purpose::Eager), Some(at(10_000)));
         assert!(limiter.take(Purpose::Eager, at(10_000)));
@@ -164,8 +177,8 @@ mod tests {
     fn only_repair_may_use_the_reserve() {
         let config = LimiterConfig::Bucket { capacity: 4, refill_per_s: 1, reserve: 2 };
         let mut limiter = Limiter::new(config, at(0));
-        let eager = (0..9).filter(|_| limiter.take(Purpose::Eager, at(0))).count();
-        let repair = (0..9).filter(|_| limiter.take(Purpose::Repair, at(0))).count();
+        let eager = count_granted(&mut limiter, 9, Purpose::Eager, at(0));
+        let repair = count_granted(&mut limiter, 9, Purpose::Repair, at(0));
         assert_eq!((eager, repair), (2, 2));
         assert_eq!(limiter.ready_at(Purpose::Repair), Some(at(1_000)));
         assert_eq!(limiter.ready_at(Purpose::Eager), Some(at(3_000)));

@@ -2,7 +2,7 @@
 //! and a dead member must be marked as down.
 
 use crate::faulty_peer::{FaultyPeer, claim};
-use crate::net::{Net, address, config, id};
+use crate::net::{Net, NodeEvent, address, config, id};
 use rumormill_core::config::CrashDetection;
 use rumormill_core::store::Key;
 use rumormill_core::wire::MessageKind;
@@ -14,7 +14,7 @@ fn was_down(net: &Net, of: &str) -> bool {
     let of = id(of);
     net.events
         .iter()
-        .any(|(_, event)| matches!(event, Event::Member { id, status: Status::Down, .. } if *id == of))
+        .any(|NodeEvent { event, .. }| matches!(event, Event::Member { id, status: Status::Down, .. } if *id == of))
 }
 
 /// Returns a message that reports the first incarnation of "b" as down.

@@ -1,7 +1,7 @@
 //! Tests of individual protocol rules with a few connected engines. The simulator tests cluster-wide
 //! properties under faults.
 
-use crate::net::{Net, address, config, id};
+use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
 use rumormill_core::store::{Key, Limits};
 use rumormill_core::{
     CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, LimiterConfig, LinkId,
@@ -86,7 +86,7 @@ fn seed_list_may_include_self_and_nodes_that_start_later() {
     net.run_until("all three know each other", |net| {
         net.engines.values().all(|engine| engine.members().active_count() == 3)
     });
-    assert!(net.closes.iter().any(|(_, code)| *code == CloseCode::Myself));
+    assert!(net.closes.iter().any(|close| close.code == CloseCode::Myself));
     assert!(net.engines.values().all(|e| e.members().status(e.id()) == Some(Status::Alive)));
 }
 
@@ -149,7 +149,7 @@ fn leaving_member_is_marked_left_not_down() {
     }
     net.run(Duration::from_secs(1));
     assert!(net.engine("b").is_stopped());
-    assert!(net.events.contains(&(id("b"), Event::Stopped)));
+    assert!(net.events.contains(&NodeEvent { node: id("b"), event: Event::Stopped }));
     net.run(Duration::from_secs(10));
     assert_eq!(net.engine("a").members().status(&id("b")), Some(Status::Left));
 }
@@ -223,7 +223,9 @@ fn throttled_messages_are_counted_and_sent_later() {
     }
     assert!(net.engine("a").stats().throttled > 0);
     assert!(
-        net.events.iter().any(|(node, event)| *node == id("a") && matches!(event, Event::Throttled { .. }))
+        net.events
+            .iter()
+            .any(|NodeEvent { node, event }| *node == id("a") && matches!(event, Event::Throttled { .. }))
     );
     net.run_until("all writes arrive despite throttling", Net::agree);
     assert_eq!(net.engine("c").state().len(), 50);
@@ -309,8 +311,10 @@ fn duplicate_node_name_is_rejected() {
     net.hand("a", Input::LinkUp { link: LinkId::Accepted(1_000), codec: Codec::Postcard });
     let frame = hello.expect("the first frame is the handshake");
     net.hand("a", Input::Received { link: LinkId::Accepted(1_000), frame });
-    assert!(net.closes.contains(&(id("a"), CloseCode::NameTaken)));
-    assert!(net.events.iter().any(|(_, event)| matches!(event, Event::NameTaken { kept: true, .. })));
+    assert!(net.closes.contains(&LinkClose { node: id("a"), code: CloseCode::NameTaken }));
+    assert!(
+        net.events.iter().any(|NodeEvent { event, .. }| matches!(event, Event::NameTaken { kept: true, .. }))
+    );
 }
 
 #[test]
@@ -351,7 +355,10 @@ fn status_requests_rotate_through_members() {
     net.command("a", |engine, now| engine.survey(2, now));
     let reports = net.engine("a").reports();
     assert_eq!(reports.keys().map(|id| id.as_str()).collect::<Vec<_>>(), ["b", "c", "d"]);
-    assert!(reports.values().all(|(_, report)| report.active == 4 && report.version == 1));
+    for (_, report) in reports.values() {
+        assert_eq!(report.active, 4);
+        assert_eq!(report.version, 1);
+    }
 }
 
 #[test]
@@ -454,8 +461,8 @@ fn clock_far_ahead_is_reported_and_not_adopted() {
     let notified: Vec<&str> = net
         .events
         .iter()
-        .filter(|(_, event)| matches!(event, Event::ClockAhead { writes: 1, .. }))
-        .map(|(at, _)| at.as_str())
+        .filter(|NodeEvent { event, .. }| matches!(event, Event::ClockAhead { writes: 1, .. }))
+        .map(|emitted| emitted.node.as_str())
         .collect();
     assert!(notified.contains(&"b"), "{notified:?}");
     assert!(notified.contains(&"c"), "{notified:?}");
@@ -464,7 +471,7 @@ fn clock_far_ahead_is_reported_and_not_adopted() {
     net.command("b", |engine, now| engine.set(&key("k"), text("good"), None, now)).expect("a register");
     net.run_until("all agree", Net::agree);
     assert!(net.engines.values().all(|engine| engine.state().register(&key("k")) == Some(&text("good"))));
-    assert!(!net.events.iter().any(|(_, event)| matches!(event, Event::ClockAhead { .. })));
+    assert!(!net.events.iter().any(|NodeEvent { event, .. }| matches!(event, Event::ClockAhead { .. })));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests of service instances: their replication and its cost, their timers and their limits.
 
-use crate::net::{End, Net, address, config, id};
+use crate::net::{End, Net, NodeEvent, address, config, id};
 use rumormill_core::engine::SyncState;
 use rumormill_core::hash;
 use rumormill_core::membership::instance::{INSTANCES_MAX, LABEL_BYTES_MAX, LABELS_MAX};
@@ -54,7 +54,8 @@ fn seen(engine: &Engine<Store>, of: &str) -> Vec<Instance> {
 /// Returns `true` if all current nodes have the instances and the record that `of` has published.
 fn is_replicated(net: &Net, of: &str) -> bool {
     let own: Vec<Instance> = net.engine(of).own_instances().cloned().collect();
-    let metadata = |engine: &Engine<Store>| engine.members().member(&id(of)).map(|it| it.metadata.clone());
+    let metadata =
+        |engine: &Engine<Store>| engine.members().member(&id(of)).map(|member| member.metadata.clone());
     net.engines.iter().all(|(at, engine)| {
         metadata(engine) == metadata(net.engine(of)) && (net.released.contains(at) || seen(engine, of) == own)
     })
@@ -138,11 +139,11 @@ fn hundred_nodes_with_fifty_instances_each_cause_little_traffic() {
         net.events.clear();
         net.run(Duration::from_secs(10));
         let mut kinds: BTreeMap<MessageKind, (u32, u32)> = BTreeMap::new();
-        for (_, event) in &net.events {
+        for NodeEvent { event, .. } in &net.events {
             if let Event::Sent { kind, number, bytes, .. } = event {
                 let (messages, total) = kinds.entry(*kind).or_default();
                 *messages += 1;
-                *total = *total + bytes - 1 - u32::from(*number >= 128);
+                *total += bytes - 1 - u32::from(*number >= 128);
             }
         }
         kinds
@@ -221,7 +222,9 @@ fn instance_is_deregistered_after_it_has_been_down_for_its_period() {
 #[test]
 fn maintenance_overrides_health_until_it_is_ended() {
     let mut net = Net::joined(&["a", "b"], Tuning::default());
-    let health = |net: &Net| Vec::from_iter(net.engine("a").services().map(|(_, it)| (it.health, it.reason)));
+    let health = |net: &Net| {
+        Vec::from_iter(net.engine("a").services().map(|(_, service)| (service.health, service.reason)))
+    };
     register(&mut net, "b", [instance("shop", 1)]);
     let mut maintain = |reason| net.command("b", |engine, now| engine.set_maintenance("shop:1", reason, now));
     assert_eq!(maintain(Some("\n")), Err(InvalidMetadata::Text("a maintenance reason")));
@@ -232,7 +235,8 @@ fn maintenance_overrides_health_until_it_is_ended() {
     assert_eq!(net.command("b", |engine, now| engine.set_maintenance("shop:1", None, now)), Ok(true));
     assert_eq!(health(&net), [(Health::Degraded, "cold".to_owned())]);
     let is_event = |event: &Event| matches!(event, Event::Service { name, reason, .. } if &**name == "shop:1" && reason == "upgrade");
-    assert!(net.events.iter().any(|(at, event)| *at == id("a") && is_event(event)));
+    let mut events_of_a = net.events.iter().filter(|emitted| emitted.node == id("a"));
+    assert!(events_of_a.any(|emitted| is_event(&emitted.event)));
 }
 
 #[test]
@@ -292,7 +296,10 @@ fn joining_node_receives_the_instances_of_a_member_that_is_down() {
     net.start(config("d", &["a"], Tuning::default()), 1);
     net.run_until("d is synced", |net| net.engine("d").sync_status().state == SyncState::Synced);
     assert_eq!(seen(net.engine("d"), "c"), seen(net.engine("a"), "c"));
-    assert_eq!(Vec::from_iter(net.engine("d").services().map(|(_, it)| it.health)), [Health::Down; 2]);
+    assert_eq!(
+        Vec::from_iter(net.engine("d").services().map(|(_, service)| service.health)),
+        [Health::Down; 2]
+    );
 }
 
 /// Delivers one frame at a time to a restarted node. Its store already matches, so the first response from
@@ -349,7 +356,8 @@ fn released_nodes_see_the_healthiest_instance_and_do_not_erase_the_others() {
     let mut large = instance("large", 1);
     large.service.tags.insert("note".into(), "x".repeat(500));
     register(&mut net, "b", [large, instance("shop", 1), instance("shop", 2)]);
-    let ports = |net: &Net| Vec::from_iter(net.engine("old").services().filter_map(|(_, it)| it.port));
+    let ports =
+        |net: &Net| Vec::from_iter(net.engine("old").services().filter_map(|(_, service)| service.port));
     net.run_until("all have the instances", |net| is_replicated(net, "b"));
     assert_eq!(ports(&net), [1, 1]);
     set_health(&mut net, "b", "shop:1", Health::Down, "");
@@ -391,20 +399,26 @@ fn instance_outside_the_limits_is_rejected_and_changes_nothing() {
         change(&mut instance);
         net.command("a", |engine, now| engine.register(instance, now)).expect_err("an invalid instance")
     };
-    assert_eq!(rejected(|it| it.id = "x".repeat(257)), InvalidMetadata::Id);
-    assert_eq!(rejected(|it| it.id = "..".into()), InvalidMetadata::Id);
-    assert_eq!(rejected(|it| it.labels = Some(vec![String::new(); LABELS_MAX + 1])), InvalidMetadata::Labels);
-    assert_eq!(rejected(|it| it.labels = Some(vec!["a\nb".into()])), InvalidMetadata::Labels);
+    assert_eq!(rejected(|instance| instance.id = "x".repeat(257)), InvalidMetadata::Id);
+    assert_eq!(rejected(|instance| instance.id = "..".into()), InvalidMetadata::Id);
     assert_eq!(
-        rejected(|it| it.labels = Some(vec!["x".repeat(LABEL_BYTES_MAX); 16])),
+        rejected(|instance| instance.labels = Some(vec![String::new(); LABELS_MAX + 1])),
+        InvalidMetadata::Labels
+    );
+    assert_eq!(rejected(|instance| instance.labels = Some(vec!["a\nb".into()])), InvalidMetadata::Labels);
+    assert_eq!(
+        rejected(|instance| instance.labels = Some(vec!["x".repeat(LABEL_BYTES_MAX); 16])),
         InvalidMetadata::InstanceTooLarge
     );
     assert_eq!(
-        rejected(|it| drop(it.service.tags.insert("a b".into(), "".into()))),
+        rejected(|instance| drop(instance.service.tags.insert("a b".into(), "".into()))),
         InvalidMetadata::InstanceTags
     );
-    assert_eq!(rejected(|it| it.check = Some(TtlCheck::new("ttl"))), InvalidMetadata::DuplicateCheck);
-    assert_eq!(rejected(|it| it.check = Some(TtlCheck::new(""))), InvalidMetadata::CheckId);
+    assert_eq!(
+        rejected(|instance| instance.check = Some(TtlCheck::new("ttl"))),
+        InvalidMetadata::DuplicateCheck
+    );
+    assert_eq!(rejected(|instance| instance.check = Some(TtlCheck::new(""))), InvalidMetadata::CheckId);
     assert_eq!(seen(net.engine("a"), "a"), [checked]);
 
     let small = |n: usize| Instance::new(Service::new("s")).with_id(&n.to_string());

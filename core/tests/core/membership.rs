@@ -1,7 +1,7 @@
 //! Membership rules, tested on a few engines: suspicion and refutation, leaving, name conflicts, purging,
 //! services and client nodes. The simulator tests whole clusters under faults.
 
-use crate::net::{Net, address, config, id};
+use crate::net::{LinkClose, Net, NodeEvent, address, config, id};
 use rumormill_core::config::LimiterConfig;
 use rumormill_core::state::State;
 use rumormill_core::store::Key;
@@ -26,7 +26,7 @@ fn was_ever(net: &Net, of: &str, what: Status) -> bool {
     let it = id(of);
     net.events
         .iter()
-        .any(|(_, event)| matches!(event, Event::Member { id, status, .. } if *id == it && *status == what))
+        .any(|NodeEvent { event, .. }| matches!(event, Event::Member { id, status, .. } if *id == it && *status == what))
 }
 
 fn service(name: &str, health: Health, reason: &str) -> Service {
@@ -174,7 +174,7 @@ fn name_conflict_stops_the_later_node_with_a_reason() {
     let mut net = Net::joined(&ABCDE, Tuning::default());
     second(&mut net, "b", "d", 5);
     net.run_until("the newcomer has stopped", |net| net.engine("twin").is_stopped());
-    let told = net.events.iter().any(|(node, event)| {
+    let told = net.events.iter().any(|NodeEvent { node, event }| {
         let Event::NameTaken { address: theirs, kept: false, .. } = event else { return false };
         *node == id("twin") && *theirs == Some(address("b"))
     });
@@ -244,7 +244,11 @@ fn restart_at_a_new_address_is_not_a_name_conflict() {
             held.status == Status::Alive && held.address == Some(address("twin"))
         })
     });
-    assert!(!net.events.iter().any(|(_, event)| matches!(event, Event::NameTaken { kept: false, .. })));
+    assert!(
+        !net.events
+            .iter()
+            .any(|NodeEvent { event, .. }| matches!(event, Event::NameTaken { kept: false, .. }))
+    );
 }
 
 /// A node that replaces a failed member keeps that member's name (hashicorp/consul #4879).
@@ -280,7 +284,7 @@ fn address_reused_by_another_cluster_does_not_merge_them() {
     assert_eq!((status(&net, "a", "target"), status(&net, "a", "other")), (None, None));
     assert_eq!((status(&net, "b", "a"), status(&net, "other", "a")), (None, None));
     assert_eq!(status(&net, "other", "target"), Some(Status::Alive));
-    let refused = net.closes.iter().filter(|(_, code)| *code == CloseCode::Misdirected).count();
+    let refused = net.closes.iter().filter(|close| close.code == CloseCode::Misdirected).count();
     assert!((1..=2).contains(&refused), "the address must not be redialled: {refused} rejections");
 }
 
@@ -360,7 +364,7 @@ fn merged_clusters_keep_one_node_per_name() {
     let before = net.engine("a").stats().dials;
     net.start(config("b", &["later"], Tuning::default()), 3);
     net.run(Duration::from_secs(60));
-    let refused = net.closes.iter().filter(|(_, code)| *code == CloseCode::NameTaken).count();
+    let refused = net.closes.iter().filter(|close| close.code == CloseCode::NameTaken).count();
     let dials = net.engine("a").stats().dials - before;
     assert!(refused > 0, "{dials} dials in a minute, {refused} links refused");
     assert!(dials <= 10, "{dials} dials in a minute, {refused} links refused");
@@ -389,7 +393,7 @@ fn stale_peer_does_not_resurrect_a_purged_member() {
     net.run_until("e marks c as down too", |net| net.engine("e").members().active_count() == 4);
     net.run(Duration::from_secs(30));
     assert!(net.engines.values().all(|engine| engine.members().active_count() == 4), "a, b, d, e");
-    let elsewhere: Vec<_> = net.events.iter().filter(|(at, _)| *at != id("e")).cloned().collect();
+    let elsewhere: Vec<_> = net.events.iter().filter(|emitted| emitted.node != id("e")).cloned().collect();
     net.events = elsewhere;
     for believed in [Status::Joining, Status::Alive, Status::Suspect] {
         assert!(!was_ever(&net, "c", believed), "c is {believed} again");
@@ -475,8 +479,8 @@ fn services_replicate_and_follow_their_node_status() {
     );
     net.kill("c");
     net.run_until("web is down", |net| services(net, "e") == row(Health::Down, "its node is down"));
-    let down = net.events.iter().filter(|(at, event)| {
-        *at == id("e") && matches!(event, Event::Service { health: Some(Health::Down), .. })
+    let down = net.events.iter().filter(|NodeEvent { node, event }| {
+        *node == id("e") && matches!(event, Event::Service { health: Some(Health::Down), .. })
     });
     assert_eq!(down.count(), 1, "one event is emitted");
 
@@ -490,10 +494,9 @@ fn services_replicate_and_follow_their_node_status() {
     assert!(net.command("c", |engine, now| engine.withdraw("web", now)));
     assert!(!net.command("c", |engine, now| engine.withdraw("web", now)), "only once");
     assert!(ABCDE.iter().all(|at| services(&net, at).is_empty()));
-    let withdrawn = net
-        .events
-        .iter()
-        .filter(|(at, event)| *at == id("e") && matches!(event, Event::Service { health: None, .. }));
+    let withdrawn = net.events.iter().filter(|NodeEvent { node, event }| {
+        *node == id("e") && matches!(event, Event::Service { health: None, .. })
+    });
     assert_eq!(withdrawn.count(), 2, "once by the restart and once explicitly");
 }
 
@@ -615,7 +618,11 @@ fn leaving_node_does_not_defend_its_name() {
         EngineConfig { generation: Generation(9), address: moved, ..config("c", &["c"], Tuning::default()) };
     net.add_as(id("moved"), newcomer, Store::new(id("c"), Generation(9)));
     net.run(Duration::from_millis(200));
-    assert!(net.closes.contains(&(id("c"), CloseCode::GoingAway)), "{:?}", net.closes);
+    assert!(
+        net.closes.contains(&LinkClose { node: id("c"), code: CloseCode::GoingAway }),
+        "{:?}",
+        net.closes
+    );
     assert!(!net.engine("moved").is_stopped());
 }
 

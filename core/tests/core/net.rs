@@ -29,13 +29,27 @@ pub(crate) fn config(name: &str, join: &[&str], tuning: Tuning) -> EngineConfig 
 /// One end of a link: the engine's name and its ID for the link.
 pub(crate) type End = (NodeId, LinkId);
 
+/// An event and the node that emitted it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct NodeEvent {
+    pub(crate) node: NodeId,
+    pub(crate) event: Event,
+}
+
+/// A node's reason for closing a link.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct LinkClose {
+    pub(crate) node: NodeId,
+    pub(crate) code: CloseCode,
+}
+
 pub(crate) struct Net<S: State = Store> {
     pub(crate) now: Instant,
     pub(crate) codec: Codec,
     limits: Limits,
     pub(crate) engines: BTreeMap<NodeId, Engine<S>>,
-    pub(crate) events: Vec<(NodeId, Event)>,
-    pub(crate) closes: Vec<(NodeId, CloseCode)>,
+    pub(crate) events: Vec<NodeEvent>,
+    pub(crate) closes: Vec<LinkClose>,
     /// The address of every dial attempt, oldest first.
     pub(crate) dials: Vec<Address>,
     /// Ordered pairs of partitioned nodes. Frames between them are dropped silently and dials time out.
@@ -285,13 +299,13 @@ impl<S: State> Net<S> {
                     }
                 }
                 Output::Close { link, refusal } => {
-                    self.closes.push((id.clone(), refusal.code));
+                    self.closes.push(LinkClose { node: id.clone(), code: refusal.code });
                     self.heard.remove(&(id.clone(), link));
                     if let Some((peer, link)) = self.unlink(&(id.clone(), link)) {
                         self.queue.push_back((peer, Input::LinkClosed { link, refusal }));
                     }
                 }
-                Output::Event(event) => self.events.push((id.clone(), event)),
+                Output::Event(event) => self.events.push(NodeEvent { node: id.clone(), event }),
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Tests of range broadcast, in which each message assigns its receiver a range of members to forward to.
 
-use crate::net::{Net, id};
+use crate::net::{Net, NodeEvent, id};
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Event, MessageKind, NodeId, Status, Tags, Tuning, Value};
 
@@ -120,8 +120,8 @@ fn write_crosses_once_to_each_other_zone() {
         write(&mut net, at, at);
         assert_eq!(has(&net, at), (COUNT as usize, before + u64::from(COUNT) - 1), "by {}", name(at));
         let zone_of = |id: &NodeId| zone(id.as_str()[1..].parse().expect("a number"));
-        let crossed = net.events.iter().filter(|(by, event)| match event {
-            Event::Sent { to: Some(to), kind: MessageKind::Rumor, .. } => zone_of(by) != zone_of(to),
+        let crossed = net.events.iter().filter(|NodeEvent { node, event }| match event {
+            Event::Sent { to: Some(to), kind: MessageKind::Rumor, .. } => zone_of(node) != zone_of(to),
             _ => false,
         });
         assert_eq!(crossed.count(), 2, "by {}", name(at));

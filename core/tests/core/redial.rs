@@ -1,6 +1,6 @@
 //! Partitions that outlast `forget_us` heal, because purged members are dialled again.
 
-use crate::net::{Net, address, config, id};
+use crate::net::{LinkClose, Net, address, config, id};
 use rumormill_core::engine::ForgetError;
 use rumormill_core::store::Key;
 use rumormill_core::{CloseCode, Duration, EngineConfig, Generation, Status, Store, Tuning, Value};
@@ -77,7 +77,7 @@ fn redial_rejects_another_node_at_the_remembered_address() {
     net.closes.clear();
 
     assert_eq!(dials_to(&mut net, "b"), 1, "the address is dropped after the first mismatch");
-    assert!(net.closes.contains(&(id("a"), CloseCode::Misdirected)));
+    assert!(net.closes.contains(&LinkClose { node: id("a"), code: CloseCode::Misdirected }));
     assert!(net.engines.values().all(|engine| engine.members().len() == 1));
 }
 

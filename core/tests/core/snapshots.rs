@@ -78,7 +78,10 @@ fn increments_before_snapshot_count_once() {
     for at_once in [true, false] {
         let net = replay(at_once, |net| add(net, "c", 2), |net| add(net, "c", 3));
         let sums: Vec<_> = net.engines.values().map(|engine| engine.state().counter(&key("sum"))).collect();
-        assert!(sums.iter().all(|sum| *sum == sums[0] && (Some(8)..=Some(10)).contains(sum)), "{sums:?}");
+        for sum in &sums {
+            assert_eq!(*sum, sums[0], "{sums:?}");
+            assert!((Some(8)..=Some(10)).contains(sum), "{sums:?}");
+        }
     }
 }
 
@@ -88,7 +91,8 @@ fn ordinary_partition_does_not_change_the_writer() {
     set(&mut net, "c", "k", "before");
     net.run(Duration::from_secs(2));
     let writer = net.engine("c").state().writer().clone();
-    let sent = |net: &Net, kind| net.engines.values().map(|it| it.stats().sent(kind).messages).sum::<u64>();
+    let sent =
+        |net: &Net, kind| net.engines.values().map(|engine| engine.stats().sent(kind).messages).sum::<u64>();
     for writes in [false, true] {
         let before = sent(&net, MessageKind::Digest);
         net.cut(&["c"], &["a", "b"]);

@@ -39,13 +39,17 @@ struct State {
 
 impl FaultyDisk {
     pub(crate) fn new(seed: u64) -> Self {
-        let (file, flushed, unflushed) = Default::default();
-        let dice = Rng::new(seed);
-        let fuse = None;
-        let space = usize::MAX;
-        let lazy_ppm = 0;
-        let set_aside = 0;
-        Self(Arc::new(Mutex::new(State { dice, file, flushed, unflushed, fuse, space, lazy_ppm, set_aside })))
+        let state = State {
+            dice: Rng::new(seed),
+            file: Vec::new(),
+            flushed: Vec::new(),
+            unflushed: Vec::new(),
+            fuse: None,
+            space: usize::MAX,
+            lazy_ppm: 0,
+            set_aside: 0,
+        };
+        Self(Arc::new(Mutex::new(state)))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -198,7 +202,9 @@ impl Medium for FaultyDisk {
         if state.fuse == Some(0) {
             return Err(io::Error::other("the power has failed"));
         }
-        (state.file, state.flushed, state.unflushed) = Default::default();
+        state.file.clear();
+        state.flushed.clear();
+        state.unflushed.clear();
         state.set_aside += 1;
         Ok(format!("damaged-{}", state.set_aside))
     }

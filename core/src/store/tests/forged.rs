@@ -5,7 +5,7 @@ use super::{answer, assert_sound, key, newest, number, readings, repair, second,
 use crate::state::State;
 use crate::state::hlc::Hlc;
 use crate::store::context::Seen;
-use crate::store::delta::{Delta, PageWrite, Rumor};
+use crate::store::delta::{Delta, PageWrite, Rumor, WriterContext};
 use crate::store::entry_key::Place;
 use crate::store::write::{Content, Dot, Sent};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
@@ -107,7 +107,7 @@ fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
     let page = delta.page.as_mut().expect("the response has a batch");
     let mut seen = Seen::default();
     seen.add_one(1);
-    page.context.push((m, seen, 0));
+    page.context.push(WriterContext { writer: m, seen, purged: 0 });
     for (place, sent) in writes {
         let sent = Sent { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
         page.entries.push((place.clone(), vec![PageWrite::Missed(sent.clone()), PageWrite::Missed(sent)]));

@@ -96,7 +96,8 @@ fn readings(store: &Store) -> Vec<(Key, String)> {
 /// Asserts the store's invariants. The numbers refer to the list in the `store` module documentation.
 #[track_caller]
 fn assert_sound(store: &Store) {
-    let writes = || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |it| (place, it)));
+    let writes =
+        || store.entries.iter().flat_map(|(place, entry)| entry.iter().map(move |write| (place, write)));
     let standing: BTreeMap<Dot, &Place> = writes().map(|(place, write)| (write.dot, place)).collect();
     assert_eq!(standing.len(), writes().count(), "1: each write is stored exactly once");
     let all = Dot { writer: 0, sequence: 0 }..=Dot { writer: u32::MAX, sequence: u32::MAX };
@@ -107,8 +108,12 @@ fn assert_sound(store: &Store) {
         listed.map(|(_, write)| (write.ends, write.dot)).collect()
     };
     let is_taken = |write: &Write| matches!(write.content, Content::Taken(_));
-    assert_eq!(*store.expiring, ending(|it| !it.content.is_delete() && it.ends != NEVER), "3: expiry index");
-    assert_eq!(*store.deletes, ending(|it| it.content == Content::Deleted), "3: tombstone index");
+    assert_eq!(
+        *store.expiring,
+        ending(|write| !write.content.is_delete() && write.ends != NEVER),
+        "3: expiry index"
+    );
+    assert_eq!(*store.deletes, ending(|write| write.content == Content::Deleted), "3: tombstone index");
     assert_eq!(*store.taken, ending(is_taken), "3: counter tombstone index");
     let is_seen = |(place, write): (&Place, &Write)| {
         store.context.contains(write.dot, place) || store.doubt.contains(write.dot)

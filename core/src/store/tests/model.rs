@@ -43,6 +43,13 @@ struct ModelWrite {
     past: BTreeSet<Name>,
 }
 
+/// A message in flight between the replicas with the indexes `from` and `to`.
+struct Envelope {
+    from: usize,
+    to: usize,
+    message: Message,
+}
+
 enum Message {
     Rumor(Delta),
     Question(Question),
@@ -72,7 +79,7 @@ struct Attack {
     /// Whether sync requests omit idle writers.
     leaves_out: bool,
     written: Vec<ModelWrite>,
-    in_flight: Vec<(usize, usize, Message)>,
+    in_flight: Vec<Envelope>,
 }
 
 fn writer(node: usize, life: u64) -> Writer {
@@ -148,11 +155,13 @@ impl Attack {
                 continue;
             }
             // On a slow link, queued rumors are coalesced.
-            let waits = |message: &&mut (usize, usize, Message)| (message.0, message.1) == (from, to);
+            let waits = |envelope: &&mut Envelope| envelope.from == from && envelope.to == to;
             let waiting = self.in_flight.iter_mut().rev().find(waits);
             match waiting {
-                Some((_, _, Message::Rumor(waiting))) if self.is_slow => waiting.join(news.delta.clone()),
-                _ => self.in_flight.push((from, to, Message::Rumor(news.delta.clone()))),
+                Some(Envelope { message: Message::Rumor(waiting), .. }) if self.is_slow => {
+                    waiting.join(news.delta.clone())
+                }
+                _ => self.in_flight.push(Envelope { from, to, message: Message::Rumor(news.delta.clone()) }),
             }
         }
     }
@@ -309,7 +318,7 @@ impl Attack {
             }
             60..80 => {
                 let question = self.stores[node].request_with(None, self.leaves_out);
-                self.in_flight.push((node, other, Message::Question(question)));
+                self.in_flight.push(Envelope { from: node, to: other, message: Message::Question(question) });
             }
             80..84 => {
                 let expiring: Vec<&ModelWrite> = self.written.iter().filter(|wrote| wrote.has_ttl).collect();
@@ -357,14 +366,14 @@ impl Attack {
     }
 
     fn deliver(&mut self, at: usize, again: bool, loss: u32) {
-        let (from, to, message) = self.in_flight.swap_remove(at);
+        let Envelope { from, to, message } = self.in_flight.swap_remove(at);
         let copy = match &message {
             Message::Rumor(delta) => Message::Rumor(delta.clone()),
             Message::Question(question) => Message::Question(question.clone()),
             Message::Page(delta) => Message::Page(delta.clone()),
         };
         if again {
-            self.in_flight.push((from, to, copy));
+            self.in_flight.push(Envelope { from, to, message: copy });
         }
         match message {
             Message::Rumor(delta) => {
@@ -378,11 +387,11 @@ impl Attack {
                 self.stores[to].on_compared(Some(&question));
                 if self.rng.chance(500_000) {
                     let answer = self.stores[to].request_with(Some(&question), self.leaves_out);
-                    self.in_flight.push((to, from, Message::Question(answer)));
+                    self.in_flight.push(Envelope { from: to, to: from, message: Message::Question(answer) });
                 }
                 // `delta` returns `None` if the request's hashes do not show which writes are missing.
                 if let Some(page) = self.stores[to].delta(&question, self.now) {
-                    self.in_flight.push((to, from, Message::Page(page.delta)));
+                    self.in_flight.push(Envelope { from: to, to: from, message: Message::Page(page.delta) });
                 }
             }
             Message::Page(delta) => {
