@@ -45,7 +45,7 @@ pub struct VersionView {
     /// ID of the write as 16 hexadecimal digits, equal on all nodes. It is not the entry's `version` or `ETag`.
     pub id: String,
     /// The value. Absent for a delete.
-    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Json>,
     /// Whether this version is a delete.
     pub deleted: bool,
@@ -73,7 +73,7 @@ pub struct VersionView {
 }
 
 /// Deserializes a present field as `Some` even if it is `null`, which is a valid value.
-pub(crate) fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
+pub(crate) fn deserialize_present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(field).map(Some)
 }
 
@@ -174,7 +174,7 @@ pub struct RollbackChange {
     /// Key of the register.
     pub key: String,
     /// The restored value. Absent if the rollback deletes the key.
-    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Json>,
     /// Whether the rollback deletes the key.
     pub deleted: bool,

@@ -366,11 +366,11 @@ pub struct CounterView {
 #[serde(deny_unknown_fields)]
 pub struct CounterBody {
     /// Amount to add. A negative amount subtracts. Defaults to 1.
-    #[serde(default = "one")]
+    #[serde(default = "default_increment")]
     pub by: i64,
 }
 
-fn one() -> i64 {
+fn default_increment() -> i64 {
     1
 }
 

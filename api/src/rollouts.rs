@@ -3,7 +3,7 @@
 //! Values are raw JSON text, so numbers lose no precision. A binary value is a list of bytes.
 
 use crate::exact::Json;
-use crate::history::even_null;
+use crate::history::deserialize_present;
 use rumormill_core::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +69,7 @@ pub struct RolloutStart {
     /// The rollout. Its ID is empty for a dry run.
     pub rollout: RolloutView,
     /// The value that the rollout replaces.
-    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub stable: Option<Json>,
     /// Whether `stable` is binary.
     pub stable_binary: bool,
@@ -117,7 +117,7 @@ pub struct RolloutView {
     /// Whether the rollout is running, or how it ended.
     pub state: RolloutState,
     /// The new value. Absent in a list, and after the rollout has ended.
-    #[serde(default, deserialize_with = "even_null", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     pub value: Option<Json>,
     /// Whether the value is binary.
     pub binary: bool,

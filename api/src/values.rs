@@ -91,14 +91,14 @@ macro_rules! bodies {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         struct SetChangeFields {
-            #[serde(default, deserialize_with = "even_null")]
+            #[serde(default, deserialize_with = "deserialize_present")]
             add: Option<$value>,
-            #[serde(default, deserialize_with = "even_null")]
+            #[serde(default, deserialize_with = "deserialize_present")]
             remove: Option<$value>,
         }
 
         /// Deserializes a present field as `Some` even if it is `null`, which is a valid set element.
-        fn even_null<'de, D: Deserializer<'de>>(field: D) -> Result<Option<$value>, D::Error> {
+        fn deserialize_present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<$value>, D::Error> {
             $value::deserialize(field).map(Some)
         }
 

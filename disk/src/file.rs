@@ -68,7 +68,7 @@ impl File {
     /// Opens the file and verifies the checksum of every page. This is the only chance to detect corruption,
     /// because redb does not verify pages when it reads them later.
     pub(crate) fn open(backend: impl StorageBackend) -> Result<Self, Failure> {
-        guarded(|| {
+        catch_corruption(|| {
             let mut builder = Database::builder();
             builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
             Ok(Self(Some(builder.create_with_backend(backend)?)))
@@ -82,11 +82,12 @@ impl File {
     /// Returns the names of the cluster and node that the file belongs to, or `None` if nothing has been
     /// committed.
     pub(crate) fn owner(&self) -> Result<Option<Owner>, Failure> {
-        let format = self.about("format", |bytes| Some(u32::from_le_bytes(bytes.try_into().ok()?)))?;
+        let format =
+            self.read_metadata("format", |bytes| Some(u32::from_le_bytes(bytes.try_into().ok()?)))?;
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
         match format {
             None => Ok(None),
-            Some(FORMAT) => match (self.about("cluster", text)?, self.about("node", text)?) {
+            Some(FORMAT) => match (self.read_metadata("cluster", text)?, self.read_metadata("node", text)?) {
                 (Some(cluster), Some(node)) => Ok(Some(Owner { cluster, node })),
                 _ => Err(Failure::Damaged("the file does not name its owner".into())),
             },
@@ -96,12 +97,12 @@ impl File {
 
     /// Returns the addresses through which the node rejoins its cluster.
     pub(crate) fn contacts(&self) -> Result<Vec<Address>, Failure> {
-        Ok(self.about("contacts", |bytes| postcard::from_bytes(bytes).ok())?.unwrap_or_default())
+        Ok(self.read_metadata("contacts", |bytes| postcard::from_bytes(bytes).ok())?.unwrap_or_default())
     }
 
     /// Reads a metadata value. Returns [`Failure::Damaged`] if `read` cannot decode it.
-    fn about<T>(&self, name: &str, read: impl Fn(&[u8]) -> Option<T>) -> Result<Option<T>, Failure> {
-        guarded(|| {
+    fn read_metadata<T>(&self, name: &str, read: impl Fn(&[u8]) -> Option<T>) -> Result<Option<T>, Failure> {
+        catch_corruption(|| {
             let table = match self.database().begin_read()?.open_table(ABOUT) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(None),
                 table => table?,
@@ -115,7 +116,7 @@ impl File {
     /// Loads the saved store, which makes its new writes under the writer ID `writer`. Returns an empty store
     /// if none was saved.
     pub(crate) fn load(&self, writer: Writer, limits: Limits) -> Result<Store, Failure> {
-        guarded(|| {
+        catch_corruption(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(Store::with_limits(writer, limits)),
                 table => table?,
@@ -138,7 +139,7 @@ impl File {
 
     /// Returns `true` if committing `records` would reduce the total size of the stored records.
     pub(crate) fn shrinks_with(&self, records: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<bool, Failure> {
-        guarded(|| {
+        catch_corruption(|| {
             let table = match self.database().begin_read()?.open_table(RECORDS) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(false),
                 table => table?,
@@ -156,7 +157,7 @@ impl File {
     /// Returns the file's unused pages to the file system. A crash during compaction loses no data.
     pub(crate) fn compact(&mut self) -> Result<(), Failure> {
         let database = self.0.as_mut().expect("the database is taken only on drop");
-        guarded(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
+        catch_corruption(|| Ok(database.compact(redb::CompactionMode::Balanced).map(drop)?))
     }
 
     /// Commits the store's records, the cluster and node names, and the peer addresses in one transaction.
@@ -167,7 +168,7 @@ impl File {
         contacts: &[Address],
         is_short_of_space: bool,
     ) -> Result<(), Failure> {
-        guarded(|| {
+        catch_corruption(|| {
             let transaction = self.database().begin_write()?;
             {
                 let mut table = transaction.open_table(RECORDS)?;
@@ -207,7 +208,7 @@ impl Drop for File {
 }
 
 /// Runs `work` and converts a panic to `Failure::Damaged`, because a corrupt page can make redb panic.
-fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Failure> {
+fn catch_corruption<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Failure> {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(done) => Ok(done?),
         Err(panic) => {

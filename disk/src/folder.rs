@@ -25,7 +25,7 @@ pub struct Folder {
     pub(crate) path: PathBuf,
     /// Device and inode number of the state file when it was last opened. Used to detect that the file was
     /// replaced.
-    opened: Cell<Option<(u64, u64)>>,
+    opened_file_id: Cell<Option<(u64, u64)>>,
     lock: File,
 }
 
@@ -34,8 +34,8 @@ impl Folder {
     pub fn take(path: &Path) -> Result<Self, OpenError> {
         create_directory(path)?;
         let lock = open(&path.join(LOCK))?;
-        is_ours(lock.try_lock())?;
-        Ok(Self { path: path.to_owned(), opened: Cell::new(None), lock })
+        check_lock_result(lock.try_lock())?;
+        Ok(Self { path: path.to_owned(), opened_file_id: Cell::new(None), lock })
     }
 }
 
@@ -55,13 +55,13 @@ impl Medium for Folder {
         create_directory(&self.path)?;
         let file = open(&self.path.join(FILE))?;
         sync_directory(&self.path)?;
-        self.opened.set(identity(&file.metadata()?));
+        self.opened_file_id.set(file_id(&file.metadata()?));
         Ok(FileBackend::new(file))
     }
 
     fn is_in_place(&self) -> bool {
         match fs::metadata(self.path.join(FILE)) {
-            Ok(file) => identity(&file) == self.opened.get(),
+            Ok(file) => file_id(&file) == self.opened_file_id.get(),
             // Only a missing file counts as removed. Any other error is reported by the next write.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
@@ -107,7 +107,7 @@ fn fill_reserve(path: &Path) -> io::Result<()> {
 
 /// Interprets the result of trying to lock the data directory. Returns `Ok` if this process may use the
 /// directory.
-fn is_ours(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
+fn check_lock_result(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
     match answer {
         Err(TryLockError::WouldBlock) => Err(OpenError::InUse),
         // Report every error except `Unsupported`, which is accepted because some network file systems have
@@ -121,7 +121,7 @@ fn is_ours(answer: Result<(), TryLockError>) -> Result<(), OpenError> {
 }
 
 #[cfg(unix)]
-fn identity(file: &fs::Metadata) -> Option<(u64, u64)> {
+fn file_id(file: &fs::Metadata) -> Option<(u64, u64)> {
     use std::os::unix::fs::MetadataExt;
     Some((file.dev(), file.ino()))
 }
@@ -129,7 +129,7 @@ fn identity(file: &fs::Metadata) -> Option<(u64, u64)> {
 /// Returns `None`. On non-Unix systems an open file cannot be removed or replaced, so there is no need to
 /// identify it.
 #[cfg(not(unix))]
-fn identity(_: &fs::Metadata) -> Option<(u64, u64)> {
+fn file_id(_: &fs::Metadata) -> Option<(u64, u64)> {
     None
 }
 
@@ -174,7 +174,8 @@ mod tests {
     /// available".
     #[test]
     fn unsupported_locks_are_accepted_and_failed_locks_are_reported() {
-        let with_errno = |number| is_ours(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
+        let with_errno =
+            |number| check_lock_result(Err(TryLockError::Error(io::Error::from_raw_os_error(number))));
         let no_locks_available = 37;
         let not_implemented = 38;
         let not_supported = 95;

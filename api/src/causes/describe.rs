@@ -109,7 +109,7 @@ fn most_frequent_reason(symptoms: &[Symptom], state: State) -> String {
 
 fn headline(group: &Group, state: State) -> String {
     let nodes = group.nodes();
-    let subject = if let [node] = nodes[..] { node.to_string() } else { counted(nodes.len(), "node") };
+    let subject = if let [node] = nodes[..] { node.to_string() } else { format_count(nodes.len(), "node") };
     let is = if group.is_open() { "is" } else { "was" };
     match &group.cause {
         Cause::Merge => "Clusters merged".to_owned(),
@@ -124,7 +124,7 @@ fn headline(group: &Group, state: State) -> String {
         Cause::Restart => format!("{subject} restarted"),
         Cause::Leave => format!("{subject} left"),
         Cause::NodeMaintenance(node) => format!("{node} is in maintenance"),
-        Cause::Maintenance(_) => format!("Maintenance of {}", listed(&group.services)),
+        Cause::Maintenance(_) => format!("Maintenance of {}", format_names(&group.services)),
     }
 }
 
@@ -132,30 +132,30 @@ fn headline(group: &Group, state: State) -> String {
 fn impact(group: &Group, services: &Services<'_>) -> String {
     match &group.cause {
         Cause::Partition([larger, smaller]) => {
-            format!(": {} and {}", counted(larger.len(), "node"), counted(smaller.len(), "node"))
+            format!(": {} and {}", format_count(larger.len(), "node"), format_count(smaller.len(), "node"))
         }
         Cause::Service(_) | Cause::Maintenance(_) if group.is_open() => {
             let total = group.services.iter().map(|name| services.instances(name).len()).sum();
             let failing = if group.outage_size > 0 { total } else { group.symptoms.len() };
-            format!(": {failing} of {}", counted(total, "instance"))
+            format!(": {failing} of {}", format_count(total, "instance"))
         }
         Cause::Service(_) | Cause::Maintenance(_) => {
             let instances = group.symptoms.iter().map(|symptom| (&symptom.node, &symptom.instance));
-            format!(": {}", counted(distinct(instances.collect()).len(), "instance"))
+            format!(": {}", format_count(distinct(instances.collect()).len(), "instance"))
         }
         _ if group.services.is_empty() => String::new(),
         _ if group.symptoms.iter().all(|symptom| symptom.state == State::Suspect) => String::new(),
-        Cause::Host(_) => format!(": {}", listed(&group.services)),
-        _ if group.is_open() => format!(", which affects {}", listed(&group.services)),
-        _ => format!(", which affected {}", listed(&group.services)),
+        Cause::Host(_) => format!(": {}", format_names(&group.services)),
+        _ if group.is_open() => format!(", which affects {}", format_names(&group.services)),
+        _ => format!(", which affected {}", format_names(&group.services)),
     }
 }
 
-fn counted(count: usize, noun: &str) -> String {
+fn format_count(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-fn listed(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     match names {
         [first, second, rest @ ..] if names.len() > NAMED_MAX => {
             format!("{first}, {second} and {} more services", rest.len())

@@ -33,7 +33,7 @@ impl Period {
 
 /// Two nodes that had marked each other as down throughout a period.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Proof<'a> {
+struct MutualOutage<'a> {
     period: Period,
     witnesses: [&'a NodeId; 2],
 }
@@ -70,7 +70,7 @@ pub(super) fn find(input: &Input<'_>) -> Vec<Partition> {
         for b in outages.iter().filter(|b| b.witness == a.view.node && b.view.node == a.witness) {
             let period = Period::of(a).intersection(Period::of(b));
             if period.length_us() > 0 {
-                proofs.push(Proof { period, witnesses: [&a.witness, &b.witness] });
+                proofs.push(MutualOutage { period, witnesses: [&a.witness, &b.witness] });
             }
         }
     }
@@ -85,7 +85,7 @@ pub(super) fn find(input: &Input<'_>) -> Vec<Partition> {
 }
 
 /// Assigns each node to the witness that lost contact with it for the shorter time.
-fn sides(proof: &Proof<'_>, input: &Input<'_>) -> [Vec<NodeId>; 2] {
+fn sides(proof: &MutualOutage<'_>, input: &Input<'_>) -> [Vec<NodeId>; 2] {
     let overlap_us = |record: &Record| Period::of(record).intersection(proof.period).length_us();
     let relevant: Vec<&Record> = input.reconnections.iter().filter(|record| overlap_us(record) > 0).collect();
     let mut sides = [Vec::new(), Vec::new()];

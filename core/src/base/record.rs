@@ -46,8 +46,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Record<T> {
         if d.is_human_readable() {
             return T::deserialize(d).map(Self);
         }
-        struct Body<T>(core::marker::PhantomData<T>);
-        impl<'de, T: DeserializeOwned> Visitor<'de> for Body<T> {
+        struct BodyVisitor<T>(core::marker::PhantomData<T>);
+        impl<'de, T: DeserializeOwned> Visitor<'de> for BodyVisitor<T> {
             type Value = Record<T>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a record")
@@ -63,7 +63,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Record<T> {
                 self.visit_bytes(&all)
             }
         }
-        d.deserialize_bytes(Body(core::marker::PhantomData))
+        d.deserialize_bytes(BodyVisitor(core::marker::PhantomData))
     }
 }
 
@@ -168,7 +168,8 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 
 /// Like [`encode`], but appends the record body to `bytes`.
 pub fn append(value: &impl Serialize, bytes: Vec<u8>) -> Vec<u8> {
-    postcard::serialize_with_flavor(value, Trimmed { bytes, zeros: 0 }).expect("these types always encode")
+    postcard::serialize_with_flavor(value, ZeroTrimmingWriter { bytes, zeros: 0 })
+        .expect("these types always encode")
 }
 
 /// Initial capacity of the encoding buffer, in bytes.
@@ -176,12 +177,12 @@ const INITIAL_CAPACITY: usize = 64;
 
 /// A postcard output that omits trailing zeros. It trims only zeros that were written as single bytes
 /// (numbers, tags and lengths), and not those at the end of a longer string.
-struct Trimmed {
+struct ZeroTrimmingWriter {
     bytes: Vec<u8>,
     zeros: usize,
 }
 
-impl ser_flavors::Flavor for Trimmed {
+impl ser_flavors::Flavor for ZeroTrimmingWriter {
     type Output = Vec<u8>;
 
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
@@ -216,18 +217,18 @@ pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
 pub(crate) fn decode_with<T: DeserializeOwned, U: DeserializeOwned + Default>(
     body: &[u8],
 ) -> Result<(T, U), String> {
-    let mut reader = Deserializer::from_flavor(Body { rest: body, missing: 0 });
+    let mut reader = Deserializer::from_flavor(ZeroPaddingReader { rest: body, missing: 0 });
     let value = T::deserialize(&mut reader).map_err(|error| alloc::format!("{error}"))?;
     Ok((value, U::deserialize(&mut reader).unwrap_or_default()))
 }
 
 /// A postcard input that yields up to `MISSING_MAX` zeros after the end of the data.
-struct Body<'de> {
+struct ZeroPaddingReader<'de> {
     rest: &'de [u8],
     missing: u8,
 }
 
-impl<'de> Flavor<'de> for Body<'de> {
+impl<'de> Flavor<'de> for ZeroPaddingReader<'de> {
     type Remainder = ();
     type Source = &'de [u8];
 

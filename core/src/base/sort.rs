@@ -23,7 +23,7 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
         }
         return;
     }
-    let mut places = places(items.len(), &|a, b| compare(&items[a], &items[b]));
+    let mut places = sorted_positions(items.len(), &|a, b| compare(&items[a], &items[b]));
     for at in 0..items.len() {
         // Each swap moves one item to its final position.
         while places[at] != at {
@@ -40,7 +40,7 @@ pub fn sort<T: Ord>(items: &mut [T]) {
 }
 
 /// Returns the position of each item in the sorted order.
-fn places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+fn sorted_positions(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();
     order.sort_by(|&a, &b| compare(a, b));
     let mut places = alloc::vec![0; count];

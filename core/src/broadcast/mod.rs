@@ -104,7 +104,7 @@ impl<S: State> Broadcast<S> {
 
     /// Brings the zones up to date with the member list. Must be called before targets are selected.
     pub(crate) fn refresh(&mut self, members: &Members, tuning: &Tuning) {
-        self.zones.follow(members, tuning.links_max);
+        self.zones.rebuild_if_changed(members, tuning.links_max);
     }
 
     /// Records that a member's record has changed from `before` to `after`.
@@ -123,7 +123,7 @@ impl<S: State> Broadcast<S> {
 
     /// Records that a link to `peer` was established.
     pub(crate) fn on_link_up(&mut self, own: &NodeId, members: &Members, peer: &NodeId) {
-        self.plumtree.on_reached(own, members, peer);
+        self.plumtree.readmit_neighbour(own, members, peer);
     }
 
     /// Records that an established link to `peer` broke.
@@ -134,7 +134,7 @@ impl<S: State> Broadcast<S> {
     /// Replaces a neighbour that has become unreachable. Returns the new neighbours, or `None` if the
     /// neighbours are unchanged.
     pub(crate) fn replace(&mut self, own: &NodeId, members: &Members, lost: &NodeId) -> Option<Vec<NodeId>> {
-        self.plumtree.pass_over(own, members, lost)
+        self.plumtree.replace_unreachable(own, members, lost)
     }
 
     /// Records new writes that were made locally or received from `from`.
@@ -227,7 +227,7 @@ impl<S: State> Broadcast<S> {
 
     /// Reclaims the ranges recently assigned to `from`, which has become unreachable. Returns each update
     /// together with the end of the range that still has to be covered.
-    pub(crate) fn take_back(&mut self, from: &NodeId, now: Instant) -> Vec<(Part<S::Delta>, NodeId)> {
+    pub(crate) fn reclaim_ranges(&mut self, from: &NodeId, now: Instant) -> Vec<(Part<S::Delta>, NodeId)> {
         let mut taken = Vec::new();
         for forward in self.forwarded.iter_mut().filter(|forward| now.since(forward.at) <= RESEND_WINDOW) {
             if let Some(at) = forward.ranges.iter().position(|range| range.peer == *from) {

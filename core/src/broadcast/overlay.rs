@@ -18,26 +18,26 @@ pub const CIRCLES: usize = 3;
 #[derive(Debug, Clone)]
 pub struct Overlay {
     own: NodeId,
-    circles: [Circle; CIRCLES],
+    cycles: [Cycle; CIRCLES],
 }
 
 #[derive(Debug, Clone)]
-struct Circle {
+struct Cycle {
     own: u64,
     /// The successor and the predecessor of this member on the cycle.
-    ends: Option<[Place; 2]>,
+    neighbours: Option<[CyclePosition; 2]>,
 }
 
 /// A sort key for a member's position on a cycle, starting from the local member: whether the position has
 /// wrapped around, then the hash key, then the name as a tie-breaker.
-type Place = (bool, u64, NodeId);
+type CyclePosition = (bool, u64, NodeId);
 
 impl Overlay {
     /// Computes the neighbours of `own` among `members`.
     pub fn new<'a>(own: &NodeId, members: impl Iterator<Item = &'a NodeId>) -> Self {
         let keys = keys(own);
-        let circles = keys.map(|own| Circle { own, ends: None });
-        let mut overlay = Self { own: own.clone(), circles };
+        let cycles = keys.map(|own| Cycle { own, neighbours: None });
+        let mut overlay = Self { own: own.clone(), cycles };
         members.for_each(|id| overlay.add(id));
         overlay
     }
@@ -47,7 +47,7 @@ impl Overlay {
         if *id == self.own {
             return;
         }
-        for (circle, key) in self.circles.iter_mut().zip(keys(id)) {
+        for (circle, key) in self.cycles.iter_mut().zip(keys(id)) {
             circle.add(key, id, &self.own);
         }
     }
@@ -57,29 +57,29 @@ impl Overlay {
     /// The overlay must be rebuilt from the full member list when a neighbour is removed. Removing any other
     /// member has no effect on it.
     pub fn is_neighbour(&self, id: &NodeId) -> bool {
-        self.places().any(|(_, _, neighbour)| neighbour == id)
+        self.neighbour_positions().any(|(_, _, neighbour)| neighbour == id)
     }
 
     /// Returns the neighbours, sorted by name.
     pub fn neighbours(&self) -> Vec<NodeId> {
-        let mut ids: Vec<NodeId> = self.places().map(|(_, _, id)| id.clone()).collect();
+        let mut ids: Vec<NodeId> = self.neighbour_positions().map(|(_, _, id)| id.clone()).collect();
         crate::sort::sort(&mut ids);
         ids.dedup();
         ids
     }
 
-    fn places(&self) -> impl Iterator<Item = &Place> {
-        self.circles.iter().filter_map(|circle| circle.ends.as_ref()).flatten()
+    fn neighbour_positions(&self) -> impl Iterator<Item = &CyclePosition> {
+        self.cycles.iter().filter_map(|circle| circle.neighbours.as_ref()).flatten()
     }
 }
 
-impl Circle {
+impl Cycle {
     fn add(&mut self, key: u64, id: &NodeId, own: &NodeId) {
         let at = ((key, id) < (self.own, own), key, id);
-        let borrowed = |place: &Place| (place.0, place.1) == (at.0, at.1) && place.2 == *id;
+        let borrowed = |place: &CyclePosition| (place.0, place.1) == (at.0, at.1) && place.2 == *id;
         let owned = || (at.0, at.1, id.clone());
-        match &mut self.ends {
-            None => self.ends = Some([owned(), owned()]),
+        match &mut self.neighbours {
+            None => self.neighbours = Some([owned(), owned()]),
             Some([next, last]) => {
                 if borrowed(next) || borrowed(last) {
                     return;

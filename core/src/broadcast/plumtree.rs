@@ -53,14 +53,14 @@ pub(crate) struct Plumtree<S: State> {
     /// cycle replaces them.
     unreachable: Set<NodeId>,
     /// Neighbours that receive only announcements.
-    lazy: Set<NodeId>,
+    lazy_peers: Set<NodeId>,
     /// Pending announcements for each neighbour. They are sent at `announce_at`.
     unannounced: Map<NodeId, Vec<WriteId>>,
     announce_at: Option<Instant>,
     /// Recent updates and their arrival times, cached to serve graft requests.
-    news: VecDeque<(Instant, Part<S::Delta>)>,
+    cached_updates: VecDeque<(Instant, Part<S::Delta>)>,
     /// Announcements of writes that had not arrived yet, oldest first.
-    announced: VecDeque<Announced>,
+    announcements: VecDeque<Announcement>,
     graft_at: Option<Instant>,
     last_graft: Option<Graft>,
     lateness: Lateness,
@@ -101,8 +101,8 @@ struct Graft {
 }
 
 #[derive(Debug, Clone)]
-struct Announced {
-    by: NodeId,
+struct Announcement {
+    sender: NodeId,
     writes: Vec<WriteId>,
     at: Instant,
 }
@@ -112,11 +112,11 @@ impl<S: State> Default for Plumtree<S> {
         Self {
             overlay: None,
             unreachable: Set::new(),
-            lazy: Set::new(),
+            lazy_peers: Set::new(),
             unannounced: Map::new(),
             announce_at: None,
-            news: VecDeque::new(),
-            announced: VecDeque::new(),
+            cached_updates: VecDeque::new(),
+            announcements: VecDeque::new(),
             graft_at: None,
             last_graft: None,
             lateness: Lateness::default(),
@@ -147,17 +147,17 @@ impl<S: State> Plumtree<S> {
 
     /// Returns `true` if `id` is a neighbour whose link is part of the tree.
     pub(crate) fn is_eager(&self, id: &NodeId) -> bool {
-        self.is_neighbour(id) && !self.lazy.contains(id)
+        self.is_neighbour(id) && !self.lazy_peers.contains(id)
     }
 
     /// Resets the link to `id`, because a new link is eager until it is pruned (§3.6).
     pub(crate) fn on_link_down(&mut self, id: &NodeId) {
-        self.lazy.remove(id);
+        self.lazy_peers.remove(id);
     }
 
     /// Discards announcements whose writes have all arrived.
     fn forget_announced(&mut self, recent: &RecentWrites) {
-        self.announced.retain(|announced| !recent.contains(&announced.writes));
+        self.announcements.retain(|announced| !recent.contains(&announced.writes));
     }
 
     /// Cancels pending announcements of `writes` to the neighbour `by`, which already has them.
@@ -172,7 +172,7 @@ impl<S: State> Plumtree<S> {
         let reachable = members.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
         let reachable = reachable.filter(|id| !self.unreachable.contains(*id));
         let overlay = Overlay::new(own, reachable);
-        self.lazy.retain(|id| overlay.is_neighbour(id));
+        self.lazy_peers.retain(|id| overlay.is_neighbour(id));
         self.overlay = Some(overlay);
     }
 
@@ -187,14 +187,14 @@ impl<S: State> Plumtree<S> {
         self.unreachable.remove(id);
         if is_active {
             overlay.add(id);
-            self.lazy.retain(|id| overlay.is_neighbour(id));
+            self.lazy_peers.retain(|id| overlay.is_neighbour(id));
             return;
         }
         if overlay.is_neighbour(id) {
             self.rebuild(own, members);
         }
         self.unannounced.remove(id);
-        self.announced.retain(|announced| announced.by != *id);
+        self.announcements.retain(|announced| announced.sender != *id);
     }
 
     /// Replaces an unreachable neighbour with the next member on each cycle, in the way that HyParView
@@ -202,7 +202,12 @@ impl<S: State> Plumtree<S> {
     ///
     /// Returns the newly added neighbours, or `None` if `id` is not a neighbour or too many members are
     /// already excluded.
-    pub(crate) fn pass_over(&mut self, own: &NodeId, members: &Members, id: &NodeId) -> Option<Vec<NodeId>> {
+    pub(crate) fn replace_unreachable(
+        &mut self,
+        own: &NodeId,
+        members: &Members,
+        id: &NodeId,
+    ) -> Option<Vec<NodeId>> {
         if !self.is_neighbour(id) || self.unreachable.len() >= UNREACHABLE_MAX {
             return None;
         }
@@ -216,7 +221,7 @@ impl<S: State> Plumtree<S> {
 
     /// Readmits `id` to the overlay if it was excluded as unreachable. Called when a link to it is
     /// established.
-    pub(crate) fn on_reached(&mut self, own: &NodeId, members: &Members, id: &NodeId) {
+    pub(crate) fn readmit_neighbour(&mut self, own: &NodeId, members: &Members, id: &NodeId) {
         if self.unreachable.contains(id)
             && let Some(member) = members.member(id)
         {
@@ -241,9 +246,9 @@ impl<S: State> Plumtree<S> {
 
     /// Caches an update and schedules its announcement to all lazy neighbours except `from`.
     pub(crate) fn on_update(&mut self, news: &Part<S::Delta>, from: Option<&NodeId>, now: Instant) {
-        self.news.push_back((now, news.clone()));
-        if self.news.len() > CACHED_UPDATES_MAX {
-            self.news.pop_front();
+        self.cached_updates.push_back((now, news.clone()));
+        if self.cached_updates.len() > CACHED_UPDATES_MAX {
+            self.cached_updates.pop_front();
         }
         for id in self.neighbours() {
             if Some(&id) != from && !self.is_eager(&id) {
@@ -258,7 +263,7 @@ impl<S: State> Plumtree<S> {
     pub(crate) fn on_rumor(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         self.note_lateness(from, is_new, recent, now);
         if is_new {
-            self.lazy.remove(from);
+            self.lazy_peers.remove(from);
         } else {
             self.on_prune(from);
         }
@@ -268,8 +273,8 @@ impl<S: State> Plumtree<S> {
     /// write earlier.
     fn note_lateness(&mut self, from: &NodeId, is_new: bool, recent: &RecentWrites, now: Instant) {
         let announced_at = if is_new {
-            let came = self.announced.iter().find(|announced| recent.contains(&announced.writes));
-            came.map(|announced| announced.at)
+            let delivered = self.announcements.iter().find(|announced| recent.contains(&announced.writes));
+            delivered.map(|announced| announced.at)
         } else {
             self.last_graft.take_if(|graft| graft.peer != *from).map(|graft| graft.announced_at)
         };
@@ -281,7 +286,7 @@ impl<S: State> Plumtree<S> {
     /// Makes the link to `from` lazy.
     pub(crate) fn on_prune(&mut self, from: &NodeId) {
         if self.is_neighbour(from) {
-            self.lazy.insert(from.clone());
+            self.lazy_peers.insert(from.clone());
         }
     }
 
@@ -298,11 +303,11 @@ impl<S: State> Plumtree<S> {
         now: Instant,
     ) -> Option<NodeId> {
         self.cancel_announcements(from, writes);
-        let is_full = self.announced.len() >= ANNOUNCED_MAX;
-        let dropped = if is_full { self.announced.pop_front() } else { None };
-        self.announced.push_back(Announced { by: from.clone(), writes: writes.to_vec(), at: now });
+        let is_full = self.announcements.len() >= ANNOUNCED_MAX;
+        let dropped = if is_full { self.announcements.pop_front() } else { None };
+        self.announcements.push_back(Announcement { sender: from.clone(), writes: writes.to_vec(), at: now });
         self.graft_at.get_or_insert(now + self.lateness.graft_timeout(timeout_max));
-        dropped.map(|dropped| dropped.by)
+        dropped.map(|dropped| dropped.sender)
     }
 
     /// Handles a graft request, which makes the link to `from` eager.
@@ -315,17 +320,17 @@ impl<S: State> Plumtree<S> {
         writes: &[WriteId],
         now: Instant,
     ) -> (Vec<Part<S::Delta>>, bool) {
-        self.lazy.remove(from);
+        self.lazy_peers.remove(from);
         let is_requested =
             |(_, news): &&(Instant, Part<S::Delta>)| news.writes.iter().any(|write| writes.contains(write));
-        let asked = self.news.iter().filter(is_requested).map(|(at, news)| {
+        let requested = self.cached_updates.iter().filter(is_requested).map(|(at, news)| {
             let mut news = news.clone();
             S::join(&mut news.delta, now.since(*at), None);
             news
         });
-        let asked: Vec<Part<S::Delta>> = asked.collect();
-        let is_all = writes.iter().all(|write| asked.iter().any(|news| news.writes.contains(write)));
-        (asked, is_all)
+        let requested: Vec<Part<S::Delta>> = requested.collect();
+        let is_all = writes.iter().all(|write| requested.iter().any(|news| news.writes.contains(write)));
+        (requested, is_all)
     }
 
     /// Removes and returns the announcements that are due, grouped by neighbour.
@@ -349,23 +354,23 @@ impl<S: State> Plumtree<S> {
     ) -> Option<(NodeId, Vec<WriteId>)> {
         self.graft_at.take_if(|at| now >= *at)?;
         self.forget_announced(recent);
-        let first = self.announced.front()?;
+        let first = self.announcements.front()?;
         let due = first.at + self.lateness.graft_timeout(timeout_max);
         if due > now {
             self.graft_at = Some(due);
             return None;
         }
-        let by = first.by.clone();
+        let by = first.sender.clone();
         self.last_graft = Some(Graft { peer: by.clone(), announced_at: first.at });
-        let is_requested = |announced: &Announced| announced.by == by;
-        let (asked, others): (VecDeque<_>, _) =
-            core::mem::take(&mut self.announced).into_iter().partition(is_requested);
-        self.announced = others;
-        self.lazy.remove(&by);
-        if !self.announced.is_empty() {
+        let is_requested = |announced: &Announcement| announced.sender == by;
+        let (requested, others): (VecDeque<_>, _) =
+            core::mem::take(&mut self.announcements).into_iter().partition(is_requested);
+        self.announcements = others;
+        self.lazy_peers.remove(&by);
+        if !self.announcements.is_empty() {
             self.graft_at = Some(now + GRAFT_AGAIN);
         }
-        let missing = asked.iter().flat_map(|announced| recent.missing(&announced.writes)).collect();
+        let missing = requested.iter().flat_map(|announced| recent.missing(&announced.writes)).collect();
         Some((by, missing))
     }
 }

@@ -54,11 +54,11 @@ pub(crate) trait Ring {
     /// Returns the member at `position`.
     fn at(&self, position: u32) -> Option<&NodeId>;
     /// Returns the number of members that sort before `id`, and whether `id` is a member.
-    fn place(&self, id: &NodeId) -> (u32, bool);
+    fn search(&self, id: &NodeId) -> (u32, bool);
 
     /// Returns the position of `id`, if it is a member.
     fn position(&self, id: &NodeId) -> Option<u32> {
-        let (before, is_there) = self.place(id);
+        let (before, is_there) = self.search(id);
         is_there.then_some(before)
     }
 
@@ -77,7 +77,7 @@ impl Ring for Members {
         self.tree_at(position).map(|member| &member.id)
     }
 
-    fn place(&self, id: &NodeId) -> (u32, bool) {
+    fn search(&self, id: &NodeId) -> (u32, bool) {
         self.tree_place(id)
     }
 }
@@ -91,7 +91,7 @@ impl Ring for Vec<NodeId> {
         self.get(position as usize)
     }
 
-    fn place(&self, id: &NodeId) -> (u32, bool) {
+    fn search(&self, id: &NodeId) -> (u32, bool) {
         match self.binary_search(id) {
             Ok(at) => (at as u32, true),
             Err(before) => (before as u32, false),
@@ -133,7 +133,7 @@ pub(crate) fn gateways_max(count: u32, links_max: u32) -> u32 {
 
 /// Reduces the sorted `distances` to at most `most` offsets, spread evenly over `0..far`. Keeps the first
 /// one.
-pub(crate) fn thin(distances: &mut Vec<u32>, far: u32, most: u32) {
+pub(crate) fn downsample(distances: &mut Vec<u32>, far: u32, most: u32) {
     if distances.len() as u32 <= most {
         return;
     }
@@ -185,8 +185,13 @@ const LEEWAY: u32 = 8;
 
 /// Returns the members to which `of` should keep finger links. For each offset, this is the nearest member of
 /// `linked` if it is within the tolerance, and otherwise the member at the exact offset.
-pub(crate) fn kept(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
-    choose(of, ring, linked, distances, |wanted, nearest| {
+pub(crate) fn fingers_to_keep(
+    of: &NodeId,
+    ring: &dyn Ring,
+    linked: &[NodeId],
+    distances: &[u32],
+) -> Vec<NodeId> {
+    choose_fingers(of, ring, linked, distances, |wanted, nearest| {
         nearest.filter(|distance| distance.abs_diff(wanted) <= wanted / LEEWAY).or(Some(wanted))
     })
 }
@@ -195,13 +200,18 @@ pub(crate) fn kept(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &
 ///
 /// The choice does not depend on the write or the range. Writes that wait for the rate limiter therefore have
 /// the same targets and range ends, and can share messages.
-pub(crate) fn used(of: &NodeId, ring: &dyn Ring, linked: &[NodeId], distances: &[u32]) -> Vec<NodeId> {
-    choose(of, ring, linked, distances, |_, nearest| nearest)
+pub(crate) fn fingers_in_use(
+    of: &NodeId,
+    ring: &dyn Ring,
+    linked: &[NodeId],
+    distances: &[u32],
+) -> Vec<NodeId> {
+    choose_fingers(of, ring, linked, distances, |_, nearest| nearest)
 }
 
 /// Returns one member for each offset in `distances`. `pick` chooses its offset from the ideal offset and
 /// that of the nearest existing link.
-fn choose(
+fn choose_fingers(
     of: &NodeId,
     ring: &dyn Ring,
     linked: &[NodeId],
@@ -217,7 +227,7 @@ fn choose(
 }
 
 /// Returns `true` if `with` is within the tolerance of one of the finger offsets of `by`.
-pub(crate) fn is_kept(by: &NodeId, with: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
+pub(crate) fn is_finger_to_keep(by: &NodeId, with: &NodeId, ring: &dyn Ring, distances: &[u32]) -> bool {
     let is_near =
         |distance: u32| distances.iter().any(|wanted| distance.abs_diff(*wanted) <= wanted / LEEWAY);
     ring.distance(by, with).is_some_and(is_near)
@@ -250,7 +260,7 @@ pub(crate) enum Role {
 /// Returns each target together with the end of its subrange. At most `most` targets are forwarders. In
 /// addition, members at the start of the range that cannot forward are addressed directly, with empty
 /// subranges.
-pub(crate) fn divide(
+pub(crate) fn split_range(
     after: &NodeId,
     until: &NodeId,
     ring: &dyn Ring,
@@ -262,10 +272,10 @@ pub(crate) fn divide(
     if count == 0 {
         return Vec::new();
     }
-    let (before, is_there) = ring.place(after);
+    let (before, is_there) = ring.search(after);
     let at = (before + u32::from(is_there) + count - 1) % count;
     let name = |distance: u32| ring.at((at + distance) % count);
-    let far = if after == until { count } else { (ring.place(until).0 + count - at) % count };
+    let far = if after == until { count } else { (ring.search(until).0 + count - at) % count };
     let mut targets = Vec::new();
     let mut first = 1;
     while first < far
@@ -285,7 +295,7 @@ pub(crate) fn divide(
         useful.chain([first]).filter(|distance| (first..far).contains(distance)).collect();
     crate::sort::sort(&mut reach);
     reach.dedup();
-    thin(&mut reach, far, most);
+    downsample(&mut reach, far, most);
     for (turn, distance) in reach.iter().enumerate() {
         let end = reach.get(turn + 1).and_then(|next| name(*next)).unwrap_or(until);
         targets.extend(name(*distance).map(|id| (id.clone(), end.clone())));
@@ -295,7 +305,7 @@ pub(crate) fn divide(
 
 /// Returns the range end, `a` or `b`, that is further clockwise from `of`. An end equal to `of` is a full
 /// turn.
-pub(crate) fn further(of: &NodeId, a: NodeId, b: &NodeId) -> NodeId {
+pub(crate) fn farther_clockwise(of: &NodeId, a: NodeId, b: &NodeId) -> NodeId {
     let way = |limit: &NodeId| limit <= of;
     if (way(&a), &a) < (way(b), b) { b.clone() } else { a }
 }
@@ -329,7 +339,9 @@ mod tests {
     ) -> (Vec<u32>, u32) {
         let linked: BTreeMap<&NodeId, Vec<NodeId>> = lists
             .iter()
-            .map(|(id, members)| (id, kept(id, *members, &[], &distances(members.tree_count(), 64, 0))))
+            .map(|(id, members)| {
+                (id, fingers_to_keep(id, *members, &[], &distances(members.tree_count(), 64, 0)))
+            })
             .collect();
         let mut hops = BTreeMap::from([(name(origin), 0)]);
         let mut messages = 0;
@@ -337,7 +349,7 @@ mod tests {
         while let Some((by, after, until)) = due.pop_front() {
             let role = |id: &NodeId| if *id == by { Role::Informed } else { Role::Forwards };
             let reached: Vec<NodeId> = linked[&by].iter().filter(|id| !is_gone(id)).cloned().collect();
-            for (to, until) in divide(&after, &until, lists[&by], &reached, role, u32::MAX) {
+            for (to, until) in split_range(&after, &until, lists[&by], &reached, role, u32::MAX) {
                 messages += 1;
                 if is_gone(&to) {
                     due.push_back((by.clone(), to, until));
@@ -402,7 +414,8 @@ mod tests {
                     let linked: Vec<NodeId> =
                         fingers.iter().map(|finger| ring[((by + finger) % count) as usize].clone()).collect();
                     let own = &ring[by as usize];
-                    for (to, until) in divide(own, &until, &ring, &linked, |_| Role::Forwards, u32::MAX) {
+                    for (to, until) in split_range(own, &until, &ring, &linked, |_| Role::Forwards, u32::MAX)
+                    {
                         let at = ring.position(&to).expect("a member");
                         assert_eq!(parents[at as usize].replace(by), None, "{to} received a duplicate");
                         if ring.distance(&to, &until) != Some(1) {
@@ -448,9 +461,9 @@ mod tests {
         let members = list(0..300);
         for at in [0, 20, 200] {
             let until = if at == 0 { 0 } else { at + if at == 20 { 10 } else { 100 } };
-            let linked = kept(&name(at), &members, &[], &distances(300, 64, 0));
+            let linked = fingers_to_keep(&name(at), &members, &[], &distances(300, 64, 0));
             let targets =
-                divide(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
+                split_range(&name(at), &name(until % 300), &members, &linked, |_| Role::Forwards, u32::MAX);
             assert!(!targets.is_empty());
             for (to, _) in targets {
                 let distance = members.tree_position(&to).expect("a member");
@@ -462,7 +475,7 @@ mod tests {
     #[test]
     fn other_links_are_used_only_to_replace_missing_fingers() {
         let members = list(0..100);
-        let used = |linked: [u32; 4]| used(&name(0), &members, &linked.map(name), &[1, 10, 20]);
+        let used = |linked: [u32; 4]| fingers_in_use(&name(0), &members, &linked.map(name), &[1, 10, 20]);
         assert_eq!(used([1, 10, 13, 20]), [1, 10, 20].map(name));
         assert_eq!(used([1, 13, 20, 99]), [1, 13, 20].map(name));
     }
@@ -472,7 +485,7 @@ mod tests {
         let members = list(0..1_000);
         let linked: Vec<NodeId> = distances(1_000, 64, 0).into_iter().map(name).collect();
         let role = |id: &NodeId| if *id == name(0) { Role::Informed } else { Role::Forwards };
-        let targets = divide(&name(0), &name(0), &members, &linked, role, 2);
+        let targets = split_range(&name(0), &name(0), &members, &linked, role, 2);
         assert_eq!(targets, [(name(1), name(500)), (name(500), name(0))]);
     }
 
@@ -484,7 +497,7 @@ mod tests {
             id if *id <= name(2) => Role::Receives,
             _ => Role::Forwards,
         };
-        let targets = divide(&name(0), &name(0), &members, &[name(1), name(6)], role, u32::MAX);
+        let targets = split_range(&name(0), &name(0), &members, &[name(1), name(6)], role, u32::MAX);
         let expected = [(1, 2), (2, 3), (3, 6), (6, 0)].map(|(to, until)| (name(to), name(until)));
         assert_eq!(targets, expected);
     }
@@ -492,9 +505,9 @@ mod tests {
     #[test]
     fn range_ending_at_removed_predecessor_is_empty() {
         let members = list((0..10).filter(|at| *at != 4));
-        let targets = divide(&name(5), &name(4), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
+        let targets = split_range(&name(5), &name(4), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
         assert_eq!(targets, []);
-        let targets = divide(&name(5), &name(5), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
+        let targets = split_range(&name(5), &name(5), &members, &[name(8)], |_| Role::Forwards, u32::MAX);
         assert_eq!(targets, [(name(6), name(8)), (name(8), name(5))]);
     }
 
@@ -505,9 +518,11 @@ mod tests {
         let mut moved = 0;
         for at in (0..1_000).filter(|at| *at != 500) {
             let distances = distances(1_000, 64, 0);
-            let linked = kept(&name(at), &before, &[], &distances);
-            moved +=
-                kept(&name(at), &after, &linked, &distances).iter().filter(|id| !linked.contains(id)).count();
+            let linked = fingers_to_keep(&name(at), &before, &[], &distances);
+            moved += fingers_to_keep(&name(at), &after, &linked, &distances)
+                .iter()
+                .filter(|id| !linked.contains(id))
+                .count();
         }
         assert!(moved < 100, "{moved} of 27,000 links");
     }
@@ -515,8 +530,8 @@ mod tests {
     #[test]
     fn further_compares_range_ends_clockwise() {
         let [a, b, c] = [1, 5, 9].map(name);
-        assert_eq!(further(&b, c.clone(), &a), a, "the ring wraps around");
-        assert_eq!(further(&a, c.clone(), &b), c);
-        assert_eq!(further(&b, b.clone(), &c), b, "a full turn");
+        assert_eq!(farther_clockwise(&b, c.clone(), &a), a, "the ring wraps around");
+        assert_eq!(farther_clockwise(&a, c.clone(), &b), c);
+        assert_eq!(farther_clockwise(&b, b.clone(), &c), b, "a full turn");
     }
 }

@@ -98,9 +98,14 @@ impl<S: State> Router<'_, S> {
             Topology::None => Vec::new(),
             Topology::Tree => self.children(None),
             Topology::Ranges => {
-                let mut neighbours = self.attached(None);
+                let mut neighbours = self.clients_or_relay(None);
                 let own = &self.config.id;
-                neighbours.extend(ranges::kept(own, self.ring(), &self.peers.all(), &self.kept_distances()));
+                neighbours.extend(ranges::fingers_to_keep(
+                    own,
+                    self.ring(),
+                    &self.peers.all(),
+                    &self.finger_distances(),
+                ));
                 neighbours.extend(self.gateways());
                 neighbours.extend(self.successor(own).filter(|id| !neighbours.contains(id)).cloned());
                 neighbours
@@ -115,7 +120,7 @@ impl<S: State> Router<'_, S> {
         let mut wanted = self.neighbours();
         if self.topology() == Topology::Ranges && !self.broadcast.throttle.is_quiet(self.pace(), self.now) {
             let ring = self.ring();
-            let distances = self.kept_distances();
+            let distances = self.finger_distances();
             wanted.retain(|id| ranges::dials(&self.config.id, id, ring, &distances));
         }
         wanted
@@ -149,7 +154,7 @@ impl<S: State> Router<'_, S> {
             Topology::Ranges => {
                 neighbours.contains(id)
                     || self.successor(id) == Some(own)
-                    || ranges::is_kept(id, own, self.ring(), &self.kept_distances())
+                    || ranges::is_finger_to_keep(id, own, self.ring(), &self.finger_distances())
                     || self.broadcast.zones.gateways(id, members, |_| false).contains(own)
             }
             Topology::Plumtree => self.broadcast.plumtree.is_neighbour(id),
@@ -174,9 +179,9 @@ impl<S: State> Router<'_, S> {
             Topology::None => Vec::new(),
             Topology::Tree if until.is_none() => without_ranges(self.children(from)),
             Topology::Tree | Topology::Ranges => self.range_targets(until, from, &[], u32::MAX),
-            Topology::Plumtree => {
-                without_ranges([self.attached(from), self.broadcast.plumtree.eager_neighbours(from)].concat())
-            }
+            Topology::Plumtree => without_ranges(
+                [self.clients_or_relay(from), self.broadcast.plumtree.eager_neighbours(from)].concat(),
+            ),
         }
     }
 
@@ -190,10 +195,10 @@ impl<S: State> Router<'_, S> {
         is_bulk: bool,
     ) -> Targets {
         match self.topology() {
-            _ if self.is_outbound_only(&self.config.id) => without_ranges(self.attached(from)),
+            _ if self.is_outbound_only(&self.config.id) => without_ranges(self.clients_or_relay(from)),
             Topology::None => Vec::new(),
             Topology::Tree | Topology::Plumtree if until.is_none() => {
-                let mut targets = [self.attached(from), self.neighbours()].concat();
+                let mut targets = [self.clients_or_relay(from), self.neighbours()].concat();
                 // Include the previous children: they are connected, while the new children may not be yet.
                 let before = self.broadcast.throttle.children().iter();
                 targets.extend(before.filter(|id| self.peers.contains(id)).cloned());
@@ -222,17 +227,17 @@ impl<S: State> Router<'_, S> {
             self.neighbours()
         } else if self.broadcast.recent.is_lossy(self.now) {
             let distances = self.distances(ANNOUNCED_TO);
-            ranges::used(&self.config.id, self.ring(), &self.active_peers(), &distances)
+            ranges::fingers_in_use(&self.config.id, self.ring(), &self.active_peers(), &distances)
         } else {
             // The range that missed the rumor may be on either side of this node.
             self.active_peers()
         };
-        targets.into_iter().chain(self.attached(None)).collect()
+        targets.into_iter().chain(self.clients_or_relay(None)).collect()
     }
 
     /// Returns the recipients that cover the range of the unreachable member `lost`, which ends at `until`.
     pub(crate) fn replacements(&self, lost: &NodeId, until: &NodeId) -> Targets {
-        self.divide((lost, until), None, &[], u32::MAX)
+        self.split_range((lost, until), None, &[], u32::MAX)
     }
 
     /// Returns this node's children in the tree and its attached peers, except `from`.
@@ -241,7 +246,7 @@ impl<S: State> Router<'_, S> {
     /// of a failed member would receive nothing, not even the suspicion, until the member is declared down.
     pub(crate) fn children(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let members = self.members;
-        let mut targets = self.attached(from);
+        let mut targets = self.clients_or_relay(from);
         let Some(position) = members.tree_position(&self.config.id) else { return targets };
         let tree = Tree::from(self.config.tuning);
         let count = members.tree_count();
@@ -263,7 +268,7 @@ impl<S: State> Router<'_, S> {
 
     /// Returns the peers that receive broadcasts regardless of the topology, except `from`: this node's
     /// client nodes, or its relay if it is a client node itself.
-    fn attached(&self, from: Option<&NodeId>) -> Vec<NodeId> {
+    fn clients_or_relay(&self, from: Option<&NodeId>) -> Vec<NodeId> {
         let is_in_tree = self.members.tree_position(&self.config.id).is_some();
         // This is a fast path, because the function runs for every forwarded record.
         if is_in_tree && !self.members.has_clients() {
@@ -305,11 +310,11 @@ impl<S: State> Router<'_, S> {
         }
         let own = &self.config.id;
         let whole_ring = |id: NodeId| (id.clone(), Some(id));
-        let mut targets = without_ranges(self.attached(from));
+        let mut targets = without_ranges(self.clients_or_relay(from));
         let proxy = if from.is_none() { self.proxy() } else { None };
         match proxy {
             Some(proxy) => targets.push(whole_ring(proxy)),
-            None => targets.extend(self.divide((own, until.unwrap_or(own)), from, about, most)),
+            None => targets.extend(self.split_range((own, until.unwrap_or(own)), from, about, most)),
         }
         if until.is_none() {
             targets.extend(self.gateways().into_iter().map(whole_ring));
@@ -331,7 +336,7 @@ impl<S: State> Router<'_, S> {
     }
 
     /// Splits the ring range between `after` and `until` into subranges, and returns their recipients.
-    fn divide(
+    fn split_range(
         &self,
         (after, until): (&NodeId, &NodeId),
         from: Option<&NodeId>,
@@ -352,9 +357,9 @@ impl<S: State> Router<'_, S> {
         let mut linked = self.peers.all();
         if *after == self.config.id {
             linked.retain(|id| role(id) == Role::Forwards);
-            linked = ranges::used(after, ring, &linked, &self.distances(u32::MAX));
+            linked = ranges::fingers_in_use(after, ring, &linked, &self.distances(u32::MAX));
         }
-        let targets = ranges::divide(after, until, ring, &linked, role, most);
+        let targets = ranges::split_range(after, until, ring, &linked, role, most);
         targets.into_iter().map(|(id, until)| (id, Some(until))).collect()
     }
 
@@ -384,12 +389,12 @@ impl<S: State> Router<'_, S> {
         let count = self.ring().count();
         let gateways = self.broadcast.zones.gateway_count();
         let mut distances = ranges::distances(count, self.config.tuning.links_max, gateways);
-        ranges::thin(&mut distances, count, most);
+        ranges::downsample(&mut distances, count, most);
         distances
     }
 
     /// Returns the finger offsets at which this node keeps links.
-    fn kept_distances(&self) -> Vec<u32> {
+    fn finger_distances(&self) -> Vec<u32> {
         self.distances(if self.is_forming() { FORMING } else { u32::MAX })
     }
 

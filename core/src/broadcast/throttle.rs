@@ -12,15 +12,15 @@ use alloc::vec::Vec;
 ///
 /// The first change dials immediately, and the rest of a burst is batched. Without a limit, a node in a
 /// rapidly forming cluster would dial every transient child, which is almost every member.
-const DIALS_A_ROUND: u64 = 2;
+const DIALS_PER_ROUND: u64 = 2;
 
 /// Number of members for which the delay before dialling new neighbours grows by one round. A smaller cluster
-/// has no delay beyond that of `DIALS_A_ROUND`.
+/// has no delay beyond that of `DIALS_PER_ROUND`.
 ///
 /// When a thousand nodes join together, every change reaches every node and reshapes the tree. A
 /// new link costs as much as fifty messages, and most links made during that time would be
 /// obsolete almost immediately.
-const FOLLOWED_AT_ONCE: usize = 128;
+const MEMBERS_PER_DELAY_ROUND: usize = 128;
 
 /// Number of times per dial delay (or per round, if that is longer) that a node may send its member list
 /// while the list is changing. A list costs only a few bytes per member, whereas a link costs a handshake.
@@ -60,14 +60,14 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Returns the dial delay: one round for every `FOLLOWED_AT_ONCE` members, rounded down.
-    fn pause(self) -> Duration {
-        self.interval * (self.members / FOLLOWED_AT_ONCE) as u64
+    /// Returns the dial delay: one round for every `MEMBERS_PER_DELAY_ROUND` members, rounded down.
+    fn dial_delay(self) -> Duration {
+        self.interval * (self.members / MEMBERS_PER_DELAY_ROUND) as u64
     }
 
     /// Returns the time for which member records are batched.
     fn batch_window(self) -> Duration {
-        let usual = self.pause().min(self.interval * 4) / RECORD_BATCHES;
+        let usual = self.dial_delay().min(self.interval * 4) / RECORD_BATCHES;
         usual.max(self.overload_batch_window())
     }
 
@@ -78,7 +78,7 @@ impl Pace {
 
     /// Returns `true` if the cluster is so large that its nodes can overload their machines by dialling each other.
     fn is_large(self) -> bool {
-        self.members >= FOLLOWED_AT_ONCE
+        self.members >= MEMBERS_PER_DELAY_ROUND
     }
 }
 
@@ -86,18 +86,18 @@ impl Pace {
 #[derive(Debug, Clone)]
 pub(crate) struct Throttle {
     /// Whether the neighbours need to be dialled.
-    wanted: bool,
+    needs_dials: bool,
     /// Linked peers whose only pending data is a batch of member records. The previous batch was sent at
     /// `batch_sent_at`.
-    gathering: Set<NodeId>,
+    batched_peers: Set<NodeId>,
     batch_sent_at: Option<Instant>,
     /// The last time that a membership change caused the neighbours to be dialled.
     dialed_at: Option<Instant>,
     children: Vec<NodeId>,
     /// Peers that were not in the member list when they completed the handshake.
-    newcomers: Set<NodeId>,
+    joining_peers: Set<NodeId>,
     /// The number of known members at the start of the current round.
-    known: usize,
+    members_at_round_start: usize,
     /// The number of further rounds for which the cluster counts as forming.
     forming_rounds: u8,
     /// Whether the node has taken part in the formation of a large cluster, and still lacks links to some neighbours.
@@ -112,13 +112,13 @@ pub(crate) struct Throttle {
 impl Throttle {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
-            wanted: false,
-            gathering: Set::new(),
+            needs_dials: false,
+            batched_peers: Set::new(),
             batch_sent_at: None,
             dialed_at: None,
             children: Vec::new(),
-            newcomers: Set::new(),
-            known: 0,
+            joining_peers: Set::new(),
+            members_at_round_start: 0,
             forming_rounds: 0,
             is_ramping_up: false,
             overloaded_dial_at: now,
@@ -141,16 +141,17 @@ impl Throttle {
     /// Records the cluster size at the start of a round.
     pub(crate) fn on_round(&mut self, pace: Pace) {
         // A busy seed admits nodes slowly, so any growth prolongs the formation.
-        let is_still_forming = self.is_ramping_up && pace.members > self.known;
+        let is_still_forming = self.is_ramping_up && pace.members > self.members_at_round_start;
         self.forming_rounds = self.forming_rounds.saturating_sub(1);
         // The first call reports the members that were known from the start.
-        let is_burst =
-            self.known > 0 && self.is_growing(pace) && (pace.is_large() || !pace.overload.is_zero());
+        let is_burst = self.members_at_round_start > 0
+            && self.is_growing(pace)
+            && (pace.is_large() || !pace.overload.is_zero());
         if is_burst || is_still_forming {
             self.forming_rounds = FORMING_ROUNDS;
             self.is_ramping_up = true;
         }
-        self.known = pace.members;
+        self.members_at_round_start = pace.members;
     }
 
     /// Returns `true` if the cluster is growing so fast that new links would soon be obsolete.
@@ -159,7 +160,7 @@ impl Throttle {
     }
 
     fn is_growing(&self, pace: Pace) -> bool {
-        pace.members > self.known + self.known / FORMING_SHARE
+        pace.members > self.members_at_round_start + self.members_at_round_start / FORMING_SHARE
     }
 
     /// Returns how many of the `missing` neighbours may be dialled now. The others are dialled in later rounds.
@@ -182,20 +183,20 @@ impl Throttle {
 
     /// Records a new link to `peer`. `is_new` means that the peer was not in the member list.
     pub(crate) fn on_link(&mut self, peer: &NodeId, is_new: bool) {
-        self.wanted = true;
+        self.needs_dials = true;
         if is_new {
-            self.newcomers.insert(peer.clone());
+            self.joining_peers.insert(peer.clone());
         }
     }
 
     /// Retains only the newly joined peers for which `keeps` returns `true`.
     pub(crate) fn retain_newcomers(&mut self, keeps: impl FnMut(&NodeId) -> bool) {
-        self.newcomers.retain(keeps);
+        self.joining_peers.retain(keeps);
     }
 
     /// Schedules a dial, because member records could not be sent to a peer that has no link.
     pub(crate) fn on_records_unsent(&mut self) {
-        self.wanted = true;
+        self.needs_dials = true;
     }
 
     /// Returns `true` if the full member list should be sent to `to`, whose list differs.
@@ -204,56 +205,56 @@ impl Throttle {
     /// list is changing, differences are expected and the broadcast is resolving them, so it is sent only
     /// periodically.
     pub(crate) fn should_send_list(&mut self, to: &NodeId, pace: Pace, now: Instant) -> bool {
-        let is_due = self.newcomers.remove(to) || self.is_quiet(pace, now) || now >= self.list_due;
+        let is_due = self.joining_peers.remove(to) || self.is_quiet(pace, now) || now >= self.list_due;
         if is_due {
-            self.list_due = now + pace.pause().max(pace.interval) / COMPARISONS;
+            self.list_due = now + pace.dial_delay().max(pace.interval) / COMPARISONS;
         }
         is_due
     }
 
     /// Returns `true` if a message that contains only member records may be sent to `peer` now.
     ///
-    /// Otherwise the peer is deferred until `take_gathered` returns it. Batches for all peers are sent at the
+    /// Otherwise the peer is deferred until `take_due_batch` returns it. Batches for all peers are sent at the
     /// same time.
     pub(crate) fn may_send_records(&mut self, peer: &NodeId, pace: Pace, now: Instant) -> bool {
         let is_due = self.batch_sent_at.is_none_or(|at| now == at || now >= at + pace.batch_window());
         if is_due {
             self.batch_sent_at = Some(now);
         } else {
-            self.gathering.insert(peer.clone());
+            self.batched_peers.insert(peer.clone());
         }
         is_due
     }
 
     /// Returns the time at which the batched member records may be sent.
     pub(crate) fn batch_deadline(&self, pace: Pace) -> Option<Instant> {
-        if self.gathering.is_empty() {
+        if self.batched_peers.is_empty() {
             return None;
         }
         Some(self.batch_sent_at? + pace.batch_window())
     }
 
     /// Removes and returns the deferred peers if their batch is due.
-    pub(crate) fn take_gathered(&mut self, pace: Pace, now: Instant) -> Set<NodeId> {
+    pub(crate) fn take_due_batch(&mut self, pace: Pace, now: Instant) -> Set<NodeId> {
         let is_due = self.batch_deadline(pace).is_some_and(|at| now >= at);
-        if is_due { core::mem::take(&mut self.gathering) } else { Set::new() }
+        if is_due { core::mem::take(&mut self.batched_peers) } else { Set::new() }
     }
 
     /// Returns the time at which to dial the neighbours, or `None` if no dial is pending.
     pub(crate) fn dial_deadline(&self, pace: Pace, now: Instant) -> Option<Instant> {
-        self.wanted.then(|| self.next_dial(pace, now))
+        self.needs_dials.then(|| self.next_dial(pace, now))
     }
 
     /// Returns the earliest time at which the neighbours may be dialled again.
     pub(crate) fn next_dial(&self, pace: Pace, now: Instant) -> Instant {
-        let least = pace.interval / DIALS_A_ROUND;
-        self.dialed_at.map_or(now, |at| at + pace.pause().max(least))
+        let least = pace.interval / DIALS_PER_ROUND;
+        self.dialed_at.map_or(now, |at| at + pace.dial_delay().max(least))
     }
 
     /// Records that the neighbours are being dialled, together with the node's current children.
     pub(crate) fn on_dial(&mut self, children: Vec<NodeId>, now: Instant) {
         // A routine dial with no pending change must not delay the dial for the next change.
-        if core::mem::take(&mut self.wanted) {
+        if core::mem::take(&mut self.needs_dials) {
             self.dialed_at = Some(now);
         }
         self.children = children;
@@ -290,7 +291,7 @@ mod tests {
         assert!(throttle.may_send_records(&b, pace, at(2_000)));
         assert!(!throttle.may_send_records(&a, pace, at(2_010)), "later records are batched");
         let due = throttle.batch_deadline(pace).expect("a batch is pending");
-        assert_eq!((due, throttle.take_gathered(pace, at(2_049)).len()), (at(2_050), 0));
-        assert_eq!(throttle.take_gathered(pace, due).len(), 1);
+        assert_eq!((due, throttle.take_due_batch(pace, at(2_049)).len()), (at(2_050), 0));
+        assert_eq!(throttle.take_due_batch(pace, due).len(), 1);
     }
 }

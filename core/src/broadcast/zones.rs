@@ -32,14 +32,14 @@ struct RingInputs {
 }
 
 impl Zones {
-    /// Sets the name of the zone tag. It takes effect on the next call to `follow`.
+    /// Sets the name of the zone tag. It takes effect on the next call to `rebuild_if_changed`.
     pub(crate) fn set_tag(&mut self, tag: &str) {
         self.tag = tag.into();
         self.built_from = None;
     }
 
     /// Rebuilds the rings if the member list, the tag or the link limit has changed.
-    pub(crate) fn follow(&mut self, members: &Members, links_max: u32) {
+    pub(crate) fn rebuild_if_changed(&mut self, members: &Members, links_max: u32) {
         let inputs = RingInputs { members_hash: members.hash(), links_max };
         if self.built_from == Some(inputs) {
             return;
@@ -148,7 +148,7 @@ mod tests {
             list(&[("a", Some("eu")), ("b", None), ("c", Some("us")), ("d", None), ("e", Some("eu"))]);
         let mut zones = Zones::default();
         zones.set_tag("zone");
-        zones.follow(&members, 64);
+        zones.rebuild_if_changed(&members, 64);
         assert_eq!(["a", "b", "c", "d"].map(|of| ring(&zones, of, &members)), ["ae", "bd", "c", "bd"]);
         assert_eq!(
             ["a", "b", "c", "d"].map(|of| gateways(&zones, of, &members, "")),
@@ -156,7 +156,7 @@ mod tests {
         );
         assert_eq!(gateways(&zones, "a", &members, "d"), "dc", "an existing link is preferred");
         zones.set_tag("");
-        zones.follow(&members, 64);
+        zones.rebuild_if_changed(&members, 64);
         assert_eq!(
             (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
             ("abcde", String::new())
@@ -173,7 +173,7 @@ mod tests {
                 all.iter().map(|member| Member { status: status(&member.id), ..member.clone() }).collect();
             let mut zones = Zones::default();
             zones.set_tag("zone");
-            zones.follow(&members, 64);
+            zones.rebuild_if_changed(&members, 64);
             assert_eq!(gateways(&zones, "a", &members, "b"), expected, "suspects: {suspects}");
         }
     }
@@ -184,7 +184,7 @@ mod tests {
         let mut zones = Zones::default();
         zones.set_tag("zone");
         for (links_max, own, others) in [(16, "a", "bcdef"), (8, "ab", "ce"), (4, "abcdef", "")] {
-            zones.follow(&members, links_max);
+            zones.rebuild_if_changed(&members, links_max);
             assert_eq!(ring(&zones, "a", &members), own);
             assert_eq!(gateways(&zones, "a", &members, ""), others);
         }
@@ -196,7 +196,7 @@ mod tests {
             let members = list(&[("a", zone), ("b", zone), ("c", zone)]);
             let mut zones = Zones::default();
             zones.set_tag("zone");
-            zones.follow(&members, 64);
+            zones.rebuild_if_changed(&members, 64);
             assert_eq!(
                 (ring(&zones, "a", &members).as_str(), gateways(&zones, "a", &members, "")),
                 ("abc", String::new())

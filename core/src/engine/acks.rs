@@ -18,21 +18,21 @@ use crate::wire::{self, Cause, Extensions, Prefix};
 use alloc::vec::Vec;
 
 /// A step of a wait's search for peers that acknowledge.
-struct Stage {
+struct SelectionStage {
     /// The age of the wait at which the stage begins.
     after: Duration,
     /// The number of connected peers to select beyond the requested number.
-    spare: usize,
+    extra_peers: usize,
     /// The number of members to dial beyond those that the requested number needs. A stage that dials also
     /// repeats the unanswered requests.
     dials: usize,
 }
 
-const STAGES: [Stage; 4] = [
-    Stage { after: Duration::ZERO, spare: 0, dials: 0 },
-    Stage { after: SLOW_AFTER, spare: 2, dials: 0 },
-    Stage { after: Duration::from_millis(200), spare: usize::MAX, dials: 0 },
-    Stage { after: Duration::from_millis(800), spare: usize::MAX, dials: 8 },
+const STAGES: [SelectionStage; 4] = [
+    SelectionStage { after: Duration::ZERO, extra_peers: 0, dials: 0 },
+    SelectionStage { after: SLOW_AFTER, extra_peers: 2, dials: 0 },
+    SelectionStage { after: Duration::from_millis(200), extra_peers: usize::MAX, dials: 0 },
+    SelectionStage { after: Duration::from_millis(800), extra_peers: usize::MAX, dials: 8 },
 ];
 
 impl<S: State> Engine<S> {
@@ -115,7 +115,7 @@ impl<S: State> Engine<S> {
             let peers = self.select_acknowledgers(wait.count as usize, stage, now);
             if is_confirmed {
                 for peer in &peers {
-                    if self.ack_waits.want(peer, &wait, stage.dials > 0, now) {
+                    if self.ack_waits.request_ack(peer, &wait, stage.dials > 0, now) {
                         self.outbox(peer).ack_request = true;
                     }
                 }
@@ -142,7 +142,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the members from which to request `count` acknowledgements.
-    fn select_acknowledgers(&self, count: usize, stage: &Stage, now: Instant) -> Vec<NodeId> {
+    fn select_acknowledgers(&self, count: usize, stage: &SelectionStage, now: Instant) -> Vec<NodeId> {
         let own = &self.config.id;
         let members = self.membership.list();
         let is_eligible = |member: &&Member| {
@@ -158,7 +158,7 @@ impl<S: State> Engine<S> {
             let id = &member.id;
             let is_slow = member.status == Status::Suspect || self.ack_waits.is_slow(id, now);
             let is_indirect = targets.iter().all(|(target, _)| target != id);
-            (is_slow, !self.links.can(id, wire::ACKS), is_indirect, id < own, id.clone())
+            (is_slow, !self.links.supports(id, wire::ACKS), is_indirect, id < own, id.clone())
         };
         let mut connected: Vec<_> =
             peers.iter().filter_map(|id| members.member(id)).filter(is_eligible).map(rank).collect();
@@ -167,7 +167,8 @@ impl<S: State> Engine<S> {
         let successors = members.iter().skip_while(|member| member.id <= *own);
         let ring = successors.chain(members.iter().take_while(|member| member.id < *own));
         let unconnected = ring.filter(is_eligible).filter(|member| !peers.contains(&member.id)).take(dials);
-        let connected = connected.into_iter().map(|(.., id)| id).take(count.saturating_add(stage.spare));
+        let connected =
+            connected.into_iter().map(|(.., id)| id).take(count.saturating_add(stage.extra_peers));
         connected.chain(unconnected.map(|member| member.id.clone())).collect()
     }
 
@@ -184,14 +185,14 @@ impl<S: State> Engine<S> {
     /// the request that the peer would ignore.
     pub(super) fn attach_ack_request(&mut self, peer: &NodeId, extensions: &mut Extensions) {
         let Some(request) = self.ack_waits.take_request(peer) else { return };
-        if self.links.can(peer, wire::ACKS) {
+        if self.links.supports(peer, wire::ACKS) {
             extensions.ack_request = Some(request);
         } else {
             let writer = Writer { node: self.config.id.clone(), generation: request.generation };
             self.query_through_driver(peer, writer, request.sequence);
         }
         let Some(request) = self.ack_waits.take_dependency_request(peer) else { return };
-        if self.links.can(peer, wire::DEPENDENCIES) {
+        if self.links.supports(peer, wire::DEPENDENCIES) {
             extensions.ack_dependencies = Some(request);
         } else {
             for dependency in request.dependencies {

@@ -18,7 +18,7 @@ impl Engine<Store> {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<(), WriteError> {
-        self.write(now, |store| store.set(key, value, ttl, now).map(nothing))
+        self.write(now, |store| store.set(key, value, ttl, now).map(without_result))
     }
 
     /// Writes to a multi-value register, replacing all values that this node has seen in it.
@@ -29,12 +29,12 @@ impl Engine<Store> {
         ttl: Option<Duration>,
         now: Instant,
     ) -> Result<(), WriteError> {
-        self.write(now, |store| store.put(key, value, ttl, now).map(nothing))
+        self.write(now, |store| store.put(key, value, ttl, now).map(without_result))
     }
 
     /// Writes several values to a multi-value register, as if they were concurrent writes.
     pub fn put_all(&mut self, key: &Key, values: Vec<Value>, now: Instant) -> Result<(), WriteError> {
-        self.write(now, |store| store.put_all(key, values, now).map(nothing))
+        self.write(now, |store| store.put_all(key, values, now).map(without_result))
     }
 
     /// Adds to a counter and returns its new value on this node.
@@ -85,6 +85,6 @@ impl Engine<Store> {
     }
 }
 
-fn nothing(written: Merged) -> ((), Merged) {
+fn without_result(written: Merged) -> ((), Merged) {
     ((), written)
 }

@@ -97,7 +97,7 @@ impl<S: State> Engine<S> {
                     (self.detection_deadline(), Due::Answer),
                     (self.uplinks.as_ref().map(|uplinks| uplinks.check_at), Due::Answer),
                     (self.hub.check_at, Due::Answer),
-                    (self.newcomers_deadline(), Due::Answer),
+                    (self.claimants_deadline(), Due::Answer),
                     ((!self.discarded_from.is_empty()).then_some(self.waking_until), Due::Answer),
                     (broadcast.recent.deadline(), Due::Announcement),
                     (broadcast.graft_deadline(), Due::Graft),
@@ -133,7 +133,7 @@ mod tests {
         for micros in 0..u64::from(REPEATS_MAX) * 2 {
             assert_eq!(watchdog.on_timeout(at(micros)), None, "the deadline advances");
         }
-        let told = (0..REPEATS_MAX * 2).filter_map(|_| watchdog.on_timeout(at(7)));
-        assert_eq!(told.collect::<alloc::vec::Vec<_>>(), [Due::Expiry]);
+        let reported = (0..REPEATS_MAX * 2).filter_map(|_| watchdog.on_timeout(at(7)));
+        assert_eq!(reported.collect::<alloc::vec::Vec<_>>(), [Due::Expiry]);
     }
 }

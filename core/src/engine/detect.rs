@@ -40,7 +40,7 @@ impl<S: State> Engine<S> {
                         // A router that has forgotten the connection may drop its packets without a reset.
                         self.close_silent_links(&id);
                         // The duration of the outage must not count as a response time.
-                        self.membership.detector.on_gone(&id);
+                        self.membership.detector.on_member_inactive(&id);
                     }
                 }
                 Step::Down(id) => self.declare_down(&id),
@@ -59,7 +59,7 @@ impl<S: State> Engine<S> {
     pub(super) fn record_timer_delay(&mut self, late: Duration, now: Instant) {
         let members = self.membership.list().prober_count();
         self.membership.detector.load.on_timer(late, members, self.config.tuning.probe_us);
-        self.membership.detector.on_late(late, &self.config.tuning, now);
+        self.membership.detector.on_late_timer(late, &self.config.tuning, now);
     }
 
     /// Returns the cluster size that determines the suspicion timeout.
@@ -128,8 +128,8 @@ impl<S: State> Engine<S> {
     /// forever.
     pub(super) fn on_message_from(&mut self, peer: &NodeId, incarnation: Incarnation) {
         self.membership.on_answer(peer);
-        if self.membership.detector.is_out_of_touch(&self.config.tuning, self.now) {
-            self.membership.doubt_deaths();
+        if self.membership.detector.may_be_marked_down(&self.config.tuning, self.now) {
+            self.membership.mark_all_deaths_unconfirmed();
         }
         for requester in &self.membership.detector.on_message(peer, &self.config.tuning, self.now) {
             let reply = Message::ProbeReply { target: peer.clone(), heard: true };
@@ -139,7 +139,7 @@ impl<S: State> Engine<S> {
             matches!(record.status, Status::Suspect | Status::Down | Status::Left)
                 && record.incarnation >= incarnation
         });
-        if was_suspected && self.lifecycle == Lifecycle::Running && !self.defers_to_accusers(peer) {
+        if was_suspected && self.lifecycle == Lifecycle::Running && !self.skips_suspect_notification(peer) {
             self.outbox(peer).members.insert(peer.clone(), Cause::Correction);
         }
     }
@@ -149,7 +149,7 @@ impl<S: State> Engine<S> {
         let is_self = target == self.config.id;
         let relayed = !is_self
             && self.membership.list().is_active(&target)
-            && !self.membership.detector.gave_up(&target)
+            && !self.membership.detector.has_failed_direct_probe(&target)
             && self.membership.detector.relay(&target, from, &self.config.tuning, now);
         if relayed {
             self.outbox(&target).queue_summary(PendingSummary { store: false, cause: Cause::Relay });
@@ -161,7 +161,7 @@ impl<S: State> Engine<S> {
     /// Handles the result of an indirect probe.
     pub(super) fn on_probe_reply(&mut self, from: &NodeId, target: &NodeId, heard: bool) {
         if heard && from == target {
-            self.keep_name(target);
+            self.reject_name_claimant(target);
         }
         if heard {
             self.settle_dispute(target);
@@ -175,7 +175,7 @@ impl<S: State> Engine<S> {
     /// Notifies and probes a newly suspected member if it is connected, so that the suspicion is quickly
     /// refuted or confirmed.
     pub(super) fn on_suspected(&mut self, id: &NodeId) {
-        if self.links.preferred(id).is_some() && !self.defers_to_accusers(id) {
+        if self.links.preferred(id).is_some() && !self.skips_suspect_notification(id) {
             self.outbox(id).members.insert(id.clone(), Cause::Correction);
             self.outbox(id).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
         }
@@ -183,7 +183,7 @@ impl<S: State> Engine<S> {
 
     /// Returns `true` if this node leaves it to a suspect's accusers to notify it. Under overload, the suspect probably has
     /// a backlog, which messages from all of its peers would lengthen.
-    fn defers_to_accusers(&self, id: &NodeId) -> bool {
+    fn skips_suspect_notification(&self, id: &NodeId) -> bool {
         let Some(member) = self.membership.list().member(id) else { return false };
         self.is_overloaded() && member.status == Status::Suspect && !member.accusers.contains(&self.config.id)
     }
@@ -241,13 +241,13 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns the connected peers that may be able to reach the target.
-    fn possible_helpers(&self, target: &NodeId) -> Vec<NodeId> {
+    fn relay_candidates(&self, target: &NodeId) -> Vec<NodeId> {
         if self.is_outbound_only() {
             // This node needs to know whether its own link works.
             return Vec::new();
         }
         let mut peers = self.linked_partners();
-        peers.retain(|id| id != target && !self.membership.detector.gave_up(id));
+        peers.retain(|id| id != target && !self.membership.detector.has_failed_direct_probe(id));
         if let Some(member) = self.membership.list().member(target).filter(|member| member.is_outbound_only())
         {
             let hubs = member.hubs();
@@ -261,13 +261,13 @@ impl<S: State> Engine<S> {
     /// Requests indirect probes from random connected peers, and from the relay that last reached the target.
     fn request_indirect_probes(&mut self, target: &NodeId) {
         let detector = &self.membership.detector;
-        let mut linked = self.possible_helpers(target);
+        let mut linked = self.relay_candidates(target);
         let is_uplink = self.is_outbound_only()
             || self.membership.list().member(target).is_some_and(Member::is_outbound_only);
         if is_uplink && linked.is_empty() {
             return self.membership.detector.skip_indirect_probes(target);
         }
-        let known = detector.last_helper(target).and_then(|id| linked.iter().position(|other| other == id));
+        let known = detector.last_relay(target).and_then(|id| linked.iter().position(|other| other == id));
         let mut helpers: Vec<NodeId> = known.map(|at| linked.remove(at)).into_iter().collect();
         let mut wanted = self.config.tuning.indirect_probes;
         if wanted > 0 && helpers.is_empty() && self.undiallable_members().any(|id| id == target) {
@@ -277,7 +277,7 @@ impl<S: State> Engine<S> {
         let count = u32::from(wanted).saturating_sub(helpers.len() as u32);
         let drawn = self.rng.sample(linked.len() as u32, count);
         helpers.extend(drawn.into_iter().map(|at| linked[at as usize].clone()));
-        self.membership.detector.helped(target, helpers.len() as u8);
+        self.membership.detector.set_indirect_probes(target, helpers.len() as u8);
         for helper in helpers {
             let request = Message::ProbeRequest { target: target.clone() };
             self.send_control(&helper, request, Cause::Indirect);

@@ -38,7 +38,8 @@ impl<S: State> Engine<S> {
             Input::GuestUp { link, codec, name } => self.on_browser_client_up(link, codec, name, now),
             Input::LinkDown { link, reason } => self.on_link_down(link, None, reason, now),
             Input::LinkFailed { link, failure, reason } => {
-                let refused = if failure == LinkFailure::Refused { self.links.dialled(link) } else { None };
+                let refused =
+                    if failure == LinkFailure::Refused { self.links.dialled_peer(link) } else { None };
                 self.on_link_down(link, None, reason, now);
                 if let Some(peer) = refused {
                     self.on_refused_dial(&peer, now);
@@ -94,9 +95,9 @@ impl<S: State> Engine<S> {
                 self.detect(now);
                 self.check_uplinks(now);
                 self.check_outbound_only_members(now);
-                self.free_names(now);
+                self.admit_overdue_claimants(now);
                 self.request_discarded(now);
-                self.spread_due(now);
+                self.send_due_announcements_and_grafts(now);
                 self.expire_services(now);
                 self.dial_absent(now);
                 if now >= self.next_round {

@@ -32,7 +32,7 @@ impl Peers for Links {
     }
 
     fn supports_ranges(&self, id: &NodeId) -> bool {
-        self.can(id, wire::RANGES)
+        self.supports(id, wire::RANGES)
     }
 }
 
@@ -93,8 +93,8 @@ impl<S: State> Engine<S> {
 
     /// Routes around a peer whose last link has failed: reassigns its forwarding ranges, and starts
     /// anti-entropy with any neighbour that replaces it.
-    pub(super) fn bypass(&mut self, lost: &NodeId, now: Instant) {
-        for (news, until) in self.broadcast.take_back(lost, now) {
+    pub(super) fn route_around(&mut self, lost: &NodeId, now: Instant) {
+        for (news, until) in self.broadcast.reclaim_ranges(lost, now) {
             self.send_update(&news, self.router().replacements(lost, &until), now);
         }
         if let Some(added) = self.broadcast.replace(&self.config.id, self.membership.list(), lost) {
@@ -111,7 +111,7 @@ impl<S: State> Engine<S> {
             return;
         }
         if !self.broadcast.recent.on_repaired(writes, now) && !self.is_congested() {
-            self.offer(Some(from));
+            self.sync_with_neighbours(Some(from));
         }
         // A node that has just started was never sent these rumors, so they do not count as lost.
         if self.router().is_single_path() && self.is_up_to_date() {
@@ -153,7 +153,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends the announcements that are due, and requests announced writes that have not arrived.
-    pub(super) fn spread_due(&mut self, now: Instant) {
+    pub(super) fn send_due_announcements_and_grafts(&mut self, now: Instant) {
         let writes = self.broadcast.recent.due(now);
         if !writes.is_empty() && !self.is_congested() {
             for target in self.router().announcement_targets() {
@@ -172,11 +172,11 @@ impl<S: State> Engine<S> {
     /// strategy, which has no periodic anti-entropy, would lose writes that were still being broadcast.
     pub(super) fn on_strategy(&mut self) {
         self.broadcast.start(&self.config, self.membership.list());
-        self.offer(None);
+        self.sync_with_neighbours(None);
     }
 
     /// Starts an anti-entropy exchange with each neighbour except `from`.
-    pub(super) fn offer(&mut self, from: Option<&NodeId>) {
+    pub(super) fn sync_with_neighbours(&mut self, from: Option<&NodeId>) {
         for target in self.router().neighbours() {
             if Some(&target) != from {
                 self.outbox(&target).queue_summary(PendingSummary { store: true, cause: Cause::Tree });
@@ -189,7 +189,7 @@ impl<S: State> Engine<S> {
     /// Many changes at once mean that this node was behind, so its peers probably have the records already.
     /// The connected recipients are then asked to compare member lists instead.
     /// `patchable` is described at `Outbox::queue_members`.
-    pub(super) fn spread_members(
+    pub(super) fn broadcast_members(
         &mut self,
         ids: &[NodeId],
         patchable: &Map<NodeId, u64>,

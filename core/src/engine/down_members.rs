@@ -79,7 +79,7 @@ impl<S: State> Engine<S> {
         self.lifecycle == Lifecycle::Running
             && !self.is_light_client()
             && !self.links.is_browser_client(peer)
-            && self.links.can(peer, wire::DOWN_RECORDS)
+            && self.links.supports(peer, wire::DOWN_RECORDS)
     }
 
     /// Returns as many `Down` records as fit in a frame. They start at a random member, so that repeated responses
@@ -110,7 +110,7 @@ impl<S: State> Engine<S> {
             return false;
         }
         let ids = records.iter().map(|Record(update)| &update.member.id);
-        let doubted = ids.filter(|id| self.membership.is_doubted(id)).cloned().collect();
+        let doubted = ids.filter(|id| self.membership.is_death_unconfirmed(id)).cloned().collect();
         let extensions = Extensions { down_records: Some(DownRecords { doubted }), ..Extensions::default() };
         let instances = self.attach_instance_sync(peer, None, &records);
         let mut next = Outgoing::new(Message::Members { records, compare: None }, Cause::Answer);
@@ -121,7 +121,7 @@ impl<S: State> Engine<S> {
 
     /// Returns a record that supersedes a peer's `Down` record, if the member has left or was removed.
     fn departure_of(&self, record: &Member) -> Option<MemberUpdate> {
-        let incarnation = self.membership.left_in(&record.id)?;
+        let incarnation = self.membership.leave_incarnation(&record.id)?;
         if record.status != Status::Down || incarnation < record.incarnation {
             return None;
         }
@@ -134,7 +134,7 @@ impl<S: State> Engine<S> {
         Some(MemberUpdate { member, gone_s: u32::try_from(forget_s).unwrap_or(u32::MAX) })
     }
 
-    fn merge_down_record(&mut self, update: &MemberUpdate, is_doubted: bool) {
+    fn merge_down_record(&mut self, update: &MemberUpdate, is_death_unconfirmed: bool) {
         let record = &update.member;
         let ours = self.membership.list().member(&record.id);
         if !record.status.is_gone() || ours.is_some_and(|ours| !ours.status.is_gone()) {
@@ -142,12 +142,12 @@ impl<S: State> Engine<S> {
         }
         let is_newer = ours.is_none_or(|ours| record.standing() > ours.standing());
         let inactive_for = Duration::from_secs(u64::from(update.gone_s));
-        if self.membership.is_past(record, inactive_for, &self.config.tuning, self.now) {
+        if self.membership.is_obsolete_record(record, inactive_for, &self.config.tuning, self.now) {
             return;
         }
         self.merge_member(record.clone());
-        if is_newer && is_doubted {
-            self.membership.doubt_death(&record.id);
+        if is_newer && is_death_unconfirmed {
+            self.membership.mark_death_unconfirmed(&record.id);
         }
     }
 }

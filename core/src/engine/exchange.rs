@@ -10,11 +10,11 @@ use crate::config::Mode;
 use crate::engine::event::Event;
 use crate::hash::StateHash;
 use crate::id::{LinkId, NodeId, Writer};
-use crate::membership::list::{MEMBERS_MAX, is_division};
+use crate::membership::list::{MEMBERS_MAX, is_valid_part_count};
 use crate::membership::member::{AHEAD_MAX, Status};
 use crate::sort::sort;
 use crate::state::{Comparison, InvalidDelta, Merged, State};
-use crate::sync::lists::{self, List, RECORDS_MAX};
+use crate::sync::lists::{self, ListSyncStep, RECORDS_MAX};
 use crate::sync::{PendingDelta, PendingSummary};
 use crate::time::Instant;
 use crate::wire::{
@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
         }
         let anew = self.links.is_first_message_since_break(link);
         if self.state.on_heard(anew, now) {
-            self.pending.compare_instead();
+            self.pending.replace_updates_with_summaries();
             self.outbox(peer).queue_summary(PendingSummary { store: true, cause: Cause::Missed });
         }
     }
@@ -119,17 +119,17 @@ impl<S: State> Engine<S> {
                     }
                     self.on_down_hash(from, extensions.down_hash);
                 } else if self.broadcast.throttle.should_send_list(from, self.pace(), now) {
-                    self.outbox(from).list = Some(List::Parts);
+                    self.outbox(from).list = Some(ListSyncStep::Parts);
                 }
             }
             // A browser client cannot forward other nodes' writes, so an equal store hash does not show that
             // this node is up to date.
             Message::InSync if self.links.is_browser_client(from) => {}
             Message::InSync => {
-                self.repairs.on_nothing(from);
+                self.repairs.on_empty_response(from);
                 self.on_in_sync(from, flag);
             }
-            Message::Deferred => self.repairs.on_nothing(from),
+            Message::Deferred => self.repairs.on_empty_response(from),
             Message::Digest { digest, mode } => self.on_digest(from, flag, digest, mode, now),
             Message::Delta { delta, digest } => {
                 return self.on_delta(from, delta, digest.map(|Record(digest)| digest), extensions, now);
@@ -152,12 +152,14 @@ impl<S: State> Engine<S> {
                     });
                 }
                 let is_impossible =
-                    |Record(update): &Record<MemberUpdate>| update.member.ahead(now) > 2 * AHEAD_MAX;
+                    |Record(update): &Record<MemberUpdate>| update.member.clock_lead_ms(now) > 2 * AHEAD_MAX;
                 let is_comparable = match &compare {
                     None => true,
-                    Some(Compare::Parts(hashes)) => is_division(hashes.len()),
+                    Some(Compare::Parts(hashes)) => is_valid_part_count(hashes.len()),
                     Some(Compare::Members { of, parts, hashes }) => {
-                        is_division(usize::from(*of)) && parts.is_sorted() && hashes.len() <= MEMBERS_MAX
+                        is_valid_part_count(usize::from(*of))
+                            && parts.is_sorted()
+                            && hashes.len() <= MEMBERS_MAX
                     }
                     Some(Compare::Wanted(hashes)) => hashes.len() <= MEMBERS_MAX,
                 };
@@ -259,7 +261,7 @@ impl<S: State> Engine<S> {
         let push = mode.pushes() && newer;
         if !older {
             self.on_matched(from, flag);
-            self.repairs.on_nothing(from);
+            self.repairs.on_empty_response(from);
         }
         // A leaving node does not request data. A second request is also unnecessary if the peer has this
         // node's digest and is about to respond to it.
@@ -274,7 +276,7 @@ impl<S: State> Engine<S> {
             self.repairs.defer(from, None);
         }
         if push || pull {
-            self.outbox(from).delta = Some(PendingDelta { theirs, push, pull });
+            self.outbox(from).delta = Some(PendingDelta { peer_digest: theirs, push, pull });
         } else {
             self.send_control(from, Message::Deferred, Cause::Answer);
         }
@@ -337,7 +339,7 @@ impl<S: State> Engine<S> {
         let Some(peer) = self.sync_peer(from, extensions.sync) else {
             return self.merge(delta, from, now);
         };
-        let adopt = self.first_sync.adopts(peer).then_some(&extensions.deficit[..]);
+        let adopt = self.first_sync.extends_target(peer).then_some(&extensions.deficit[..]);
         let (merged, batch) = self.state.merge_batch(delta, adopt, now).map_err(refuse)?;
         self.first_sync.on_batch(peer, (batch, merged.more), self.state.version().writes, now);
         if adopt.is_some() && !batch.is_first && merged.more.is_none() {
@@ -378,7 +380,7 @@ impl<S: State> Engine<S> {
         let update = records
             .iter()
             .map(|Record(update)| update)
-            .filter(|update| update.member.ahead(now) <= AHEAD_MAX);
+            .filter(|update| update.member.clock_lead_ms(now) <= AHEAD_MAX);
         let mut denied = false;
         let mut fresh: Vec<NodeId> = Vec::new();
         if let Some(down) = &extensions.down_records {
@@ -397,7 +399,7 @@ impl<S: State> Engine<S> {
         let patchable = self.on_instance_sync(from, records, extensions, &mut fresh);
         // Forward only after merging all records, because each of them can change this node's position on the
         // ring.
-        self.spread_members(&fresh, &patchable, extensions.until.as_ref(), Some(from));
+        self.broadcast_members(&fresh, &patchable, extensions.until.as_ref(), Some(from));
         denied || !fresh.is_empty()
     }
 
@@ -405,15 +407,16 @@ impl<S: State> Engine<S> {
     fn on_compare(&mut self, from: &NodeId, compare: Compare) {
         let members = self.membership.list();
         let (missing, list) = match compare {
-            Compare::Parts(hashes) => (Vec::new(), List::differing(members, &hashes)),
+            Compare::Parts(hashes) => (Vec::new(), ListSyncStep::differing(members, &hashes)),
             Compare::Members { of, parts, hashes } => {
                 let (missing, wanted) = lists::differences(members, usize::from(of), &parts, hashes);
-                let request = if wanted.is_empty() { None } else { Some(List::Wanted(wanted)) };
+                let request = if wanted.is_empty() { None } else { Some(ListSyncStep::Wanted(wanted)) };
                 (missing, request)
             }
             Compare::Wanted(mut hashes) => {
                 sort(&mut hashes);
-                let wanted = members.within(1, &[0]).filter(|(hash, _)| hashes.binary_search(hash).is_ok());
+                let wanted =
+                    members.records_in_parts(1, &[0]).filter(|(hash, _)| hashes.binary_search(hash).is_ok());
                 (wanted.map(|(_, member)| member.id.clone()).collect(), None)
             }
         };

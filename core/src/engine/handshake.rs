@@ -69,7 +69,7 @@ impl<S: State> Engine<S> {
         if is_outbound_only && address.is_some() {
             return Err(Refusal::new(CloseCode::Malformed, "an outbound-only node has no address"));
         }
-        if let Some(name) = self.links.get(id).and_then(|link| link.guest.as_ref()) {
+        if let Some(name) = self.links.get(id).and_then(|link| link.browser_peer.as_ref()) {
             if address.is_some() || is_outbound_only || peer != *name {
                 let reason = alloc::format!("this browser client must use the name '{name}' and no address");
                 return Err(Refusal::new(CloseCode::NameTaken, reason));
@@ -86,7 +86,7 @@ impl<S: State> Engine<S> {
             greeting.metadata.tags =
                 Tags::from([(OUTBOUND_ONLY_TAG.into(), self.config.id.as_str().into())]).into();
         }
-        if greeting.ahead(self.now) > AHEAD_MAX {
+        if greeting.clock_lead_ms(self.now) > AHEAD_MAX {
             return Err(Refusal::new(
                 CloseCode::Malformed,
                 "the generation is too far in the future; check that node's clock",
@@ -154,7 +154,7 @@ impl<S: State> Engine<S> {
         }
         self.on_member(greeting, Some(&peer));
         self.on_message_from(&peer, incarnation);
-        self.keep_name(&peer);
+        self.reject_name_claimant(&peer);
         self.take_relay(&peer);
         if let Some(Target::Seed(address)) = target {
             self.seeds.on_found(&address, &peer);
@@ -168,8 +168,8 @@ impl<S: State> Engine<S> {
         self.announce_leave(&peer, self.now);
         self.broadcast.throttle.on_link(&peer, is_new);
         let has_own_limit = is_outbound_only || self.links.is_browser_client(&peer);
-        if !dialed && !has_own_limit && self.links.to_nodes() > self.total_links_max() {
-            self.introduce(self.links.preferred(&peer).unwrap_or(id), &peer);
+        if !dialed && !has_own_limit && self.links.node_link_count() > self.total_links_max() {
+            self.send_member_sample(self.links.preferred(&peer).unwrap_or(id), &peer);
             return Err(Refusal::new(CloseCode::Busy, "too many links; connect to other members"));
         }
         self.pending.on_link(&peer);
@@ -177,7 +177,7 @@ impl<S: State> Engine<S> {
     }
 
     /// Sends a random sample of members to a joining node, so that it can connect to them instead.
-    pub(super) fn introduce(&mut self, link: LinkId, peer: &NodeId) {
+    pub(super) fn send_member_sample(&mut self, link: LinkId, peer: &NodeId) {
         let drawn = self.rng.sample(self.membership.list().tree_count(), INTRODUCED).into_iter();
         let others =
             drawn.filter_map(|at| Some(Record(self.member_update(self.membership.list().tree_at(at)?))));
@@ -222,11 +222,14 @@ impl<S: State> Engine<S> {
     pub(super) fn set_relay(&mut self, peer: &NodeId) {
         let own = self.membership.own();
         let incarnation = Incarnation(own.incarnation.0 + u64::from(own.relay.is_some()));
-        self.on_member(Member { relay: Some(peer.clone()), ..self.membership.refreshed(incarnation) }, None);
+        self.on_member(
+            Member { relay: Some(peer.clone()), ..self.membership.own_record_with_incarnation(incarnation) },
+            None,
+        );
     }
 
     fn drop_earlier_generations(&mut self, peer: &NodeId, incarnation: Incarnation) {
-        for link in self.links.with(peer).to_vec() {
+        for link in self.links.established_to(peer).to_vec() {
             let state = self.links.get(link).map(|link| &link.state);
             if matches!(state, Some(LinkState::Established { incarnation: old, .. }) if *old < incarnation) {
                 self.close(link, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));

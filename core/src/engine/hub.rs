@@ -43,21 +43,21 @@ impl<S: State> Engine<S> {
 
     /// Returns the number of connected outbound-only peers.
     pub fn outbound_peer_count(&self) -> u32 {
-        self.links.to_outbound_only()
+        self.links.outbound_only_link_count()
     }
 
     /// Makes room for the new link of an outbound-only peer, or refers the peer to other members.
     pub(super) fn admit_outbound_only(&mut self, link: LinkId, peer: &NodeId) -> Result<(), Refusal> {
         // The peer dials only if it has no link, so an earlier one was lost without notice.
-        for earlier in self.links.with(peer).to_vec() {
+        for earlier in self.links.established_to(peer).to_vec() {
             self.close(earlier, Refusal::new(CloseCode::Superseded, "a newer link replaces this one"));
         }
         self.pending.clear(peer);
         self.repairs.on_peer_lost(peer);
-        if self.links.to_outbound_only() < self.hub.peers_max {
+        if self.links.outbound_only_link_count() < self.hub.peers_max {
             return Ok(());
         }
-        self.introduce(link, peer);
+        self.send_member_sample(link, peer);
         let reason =
             alloc::format!("the hub has reached its limit of {} outbound-only peers", self.hub.peers_max);
         Err(Refusal::new(CloseCode::Busy, reason))
@@ -84,7 +84,7 @@ impl<S: State> Engine<S> {
             self.hub.check_at = Some(now + period);
             let is_silent = self
                 .links
-                .silence(&member.id, now)
+                .time_since_received(&member.id, now)
                 .is_none_or(|silence| silence >= period * SILENT_PERIODS_MAX);
             if is_silent && self.is_responsible_for(member) {
                 overdue.push(member.id.clone());
@@ -94,7 +94,7 @@ impl<S: State> Engine<S> {
             let is_suspect = self.membership.list().status(&id) == Some(Status::Suspect);
             if self.membership.detector.has_failed(&id) && !is_suspect {
                 // The member has restarted since that probe.
-                self.membership.detector.on_gone(&id);
+                self.membership.detector.on_member_inactive(&id);
             }
             self.probe_outbound_only(&id);
         }

@@ -25,12 +25,12 @@ impl<S: State> Engine<S> {
     /// precede all anti-entropy messages on the link, so that peer cannot become ready before it has them.
     pub(super) fn start_instance_sync(&mut self, link: LinkId, peer: &Member, features: u64) {
         // The peer may have been restarted with another release.
-        self.instances.capable.remove(&peer.id);
+        self.instances.peers_with_list_support.remove(&peer.id);
         if self.is_light_client() || peer.is_light_client() {
             return;
         }
         if features & wire::INSTANCES != 0 {
-            self.instances.capable.insert(peer.id.clone());
+            self.instances.peers_with_list_support.insert(peer.id.clone());
         }
         self.first_sync.has_released_peer |= features & wire::ORIGINS == 0;
         if SyncFlag::from_features(features) == SyncFlag::SYNCED {
@@ -61,7 +61,7 @@ impl<S: State> Engine<S> {
             return patchable;
         }
         if let Some(Record(sync)) = &extensions.instances {
-            self.instances.capable.insert(from.clone());
+            self.instances.peers_with_list_support.insert(from.clone());
             if sync.asks {
                 self.outbox(from).instances.confirm = true;
             }
@@ -96,7 +96,7 @@ impl<S: State> Engine<S> {
             && patch.generation == member.generation
             && patch.version > known
             && is_listed(patch.version)
-            && Member { metadata, ..member.clone() }.ahead(self.now) <= AHEAD_MAX;
+            && Member { metadata, ..member.clone() }.clock_lead_ms(self.now) <= AHEAD_MAX;
         if !is_applicable {
             return None;
         }
@@ -152,7 +152,9 @@ impl<S: State> Engine<S> {
     /// Returns `source` if it can have the member's list, and otherwise a peer that is certain to obtain it.
     fn list_source(&self, id: &NodeId, source: &NodeId) -> Option<NodeId> {
         let member = self.membership.list().member(id)?;
-        if self.instances.capable.contains(source) && replicates_list(source, member, &self.links) {
+        if self.instances.peers_with_list_support.contains(source)
+            && replicates_list(source, member, &self.links)
+        {
             return Some(source.clone());
         }
         if self.is_outbound_only() {
@@ -174,7 +176,7 @@ impl<S: State> Engine<S> {
         if !is_due || self.is_light_client() {
             return;
         }
-        let capable = &self.instances.capable;
+        let capable = &self.instances.peers_with_list_support;
         let peer = capable.iter().nth(self.rng.below(capable.len() as u64 + 1) as usize).cloned();
         for id in self.instances.missing().clone() {
             self.request_list(&id, peer.as_ref().unwrap_or(&id));
@@ -203,7 +205,7 @@ impl<S: State> Engine<S> {
                 list.reaches_back_to(since) && list.version > since && !lists.missing().contains(&id)
             };
             if room > 0
-                && lists.capable.contains(peer)
+                && lists.peers_with_list_support.contains(peer)
                 && members.member(&id).is_some_and(|member| replicates_list(peer, member, &self.links))
                 && records.get(&id) == Some(&Cause::Tree)
                 && let Some(list) = list_of(&id).filter(is_current)
@@ -246,11 +248,11 @@ impl<S: State> Engine<S> {
             return None;
         }
         let sync = sync.unwrap_or_default();
-        Some(InstanceSync { asks: !self.instances.capable.contains(peer), ..sync })
+        Some(InstanceSync { asks: !self.instances.peers_with_list_support.contains(peer), ..sync })
     }
 }
 
 /// Returns `false` if the peer runs 0.2.0 and the member is outbound-only. Such a peer needs the member's record.
 fn replicates_list(peer: &NodeId, member: &Member, links: &Links) -> bool {
-    !member.is_client() || links.can(peer, wire::HUB)
+    !member.is_client() || links.supports(peer, wire::HUB)
 }

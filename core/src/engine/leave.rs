@@ -80,7 +80,7 @@ pub(super) struct HandoffTarget<D> {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Handoff {
     /// When the handoff ends regardless of progress.
-    limit: Instant,
+    hard_deadline: Instant,
     /// When the handoff ends unless there is further progress.
     until: Instant,
     /// When the handoff requests are sent to the targets again.
@@ -88,10 +88,10 @@ pub(super) struct Handoff {
     /// The current targets: members that were asked and have neither finished nor failed.
     targets: Set<NodeId>,
     /// All members that have been sent a handoff request.
-    tried: Set<NodeId>,
+    requested_members: Set<NodeId>,
     /// The targets that have answered a status request. A message from any other target may be old, and its
     /// sender may have died since.
-    answered: Set<NodeId>,
+    responsive_targets: Set<NodeId>,
 }
 
 impl Lifecycle {
@@ -99,7 +99,7 @@ impl Lifecycle {
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::Running | Self::Stopped => None,
-            Self::HandingOff(handoff) => Some(handoff.limit.min(handoff.until).min(handoff.retry_at)),
+            Self::HandingOff(handoff) => Some(handoff.hard_deadline.min(handoff.until).min(handoff.retry_at)),
             Self::Announcing { until } => Some(*until),
         }
     }
@@ -125,7 +125,7 @@ impl<S: State> Engine<S> {
         self.links.clear_backoffs();
         let notified = self.announce_status(Status::Leaving);
         self.lifecycle = Lifecycle::HandingOff(Handoff {
-            limit: now + limit,
+            hard_deadline: now + limit,
             until: now + HANDOVER_MAX,
             retry_at: now + HANDOFF_RETRY,
             ..Handoff::default()
@@ -178,7 +178,7 @@ impl<S: State> Engine<S> {
     fn add_handoff_target(&mut self, peer: &NodeId) {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle {
             handoff.targets.insert(peer.clone());
-            handoff.tried.insert(peer.clone());
+            handoff.requested_members.insert(peer.clone());
             self.request_handoff(peer);
         }
     }
@@ -197,7 +197,7 @@ impl<S: State> Engine<S> {
     /// Active members are tried first. Then come members that are down or have left, the most recent first,
     /// because they may have restarted without knowing any peer.
     fn select_handoff_targets(&mut self, now: Instant) {
-        while let Lifecycle::HandingOff(Handoff { targets, tried, .. }) = &self.lifecycle
+        while let Lifecycle::HandingOff(Handoff { targets, requested_members: tried, .. }) = &self.lifecycle
             && targets.len() < CONCURRENT_TARGETS
             && tried.len() < TARGETS_MAX
         {
@@ -231,7 +231,7 @@ impl<S: State> Engine<S> {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.targets.remove(peer)
         {
-            handoff.answered.remove(peer);
+            handoff.responsive_targets.remove(peer);
             self.handoff_target.take_if(|target| target.id == *peer);
             self.select_handoff_targets(now);
         }
@@ -242,14 +242,14 @@ impl<S: State> Engine<S> {
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
             && handoff.targets.contains(by)
         {
-            handoff.answered.insert(by.clone());
+            handoff.responsive_targets.insert(by.clone());
         }
     }
 
     /// Records that a peer has all of this node's data. Completes the handoff if the peer is a live target.
     pub(super) fn on_handoff_complete(&mut self, by: &NodeId, now: Instant) {
         if let Lifecycle::HandingOff(handoff) = &self.lifecycle
-            && handoff.answered.contains(by)
+            && handoff.responsive_targets.contains(by)
             && self.can_accept_handoff(by)
         {
             self.finish_handoff(true, now);
@@ -260,7 +260,7 @@ impl<S: State> Engine<S> {
     pub(super) fn on_handoff_progress(&mut self, by: &NodeId, theirs: &S::Digest, now: Instant) {
         let can_accept_handoff = self.can_accept_handoff(by);
         if let Lifecycle::HandingOff(handoff) = &mut self.lifecycle
-            && handoff.answered.contains(by)
+            && handoff.responsive_targets.contains(by)
             && can_accept_handoff
         {
             handoff.until = now + HANDOVER_MAX;
@@ -282,7 +282,7 @@ impl<S: State> Engine<S> {
     /// Performs the step of the leave that is due.
     pub(super) fn on_departure_due(&mut self, now: Instant) {
         match &mut self.lifecycle {
-            Lifecycle::HandingOff(handoff) if now >= handoff.limit.min(handoff.until) => {
+            Lifecycle::HandingOff(handoff) if now >= handoff.hard_deadline.min(handoff.until) => {
                 self.finish_handoff(false, now)
             }
             Lifecycle::HandingOff(handoff) => {

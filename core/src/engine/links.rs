@@ -58,7 +58,7 @@ impl<S: State> Engine<S> {
     /// links that other nodes need could keep this node from forwarding their broadcasts.
     fn may_exceed_limit(&self, target: &Target) -> bool {
         self.links.outgoing() < self.config.tuning.links_max
-            && self.links.to_nodes() < self.total_links_max()
+            && self.links.node_link_count() < self.total_links_max()
             && matches!(target, Target::Peer(id) if self.router().neighbours().contains(id))
     }
 
@@ -89,7 +89,7 @@ impl<S: State> Engine<S> {
         }
         let members = self.membership.list();
         let due = self.seeds.due(now).filter(|seed| {
-            let found = seed.found.as_ref().is_some_and(|id| members.is_active(id));
+            let found = seed.last_responder.as_ref().is_some_and(|id| members.is_active(id));
             let is_there = |member: &Member| member.address.as_ref() == Some(&seed.address);
             alone || !(found || members.iter().any(|member| member.status.is_active() && is_there(member)))
         });
@@ -110,7 +110,9 @@ impl<S: State> Engine<S> {
             // Beyond the limit, a link is still accepted for long enough to introduce the peer to other
             // members.
             let most = self.total_links_max();
-            if !self.evict_if_full(most, now) && self.links.to_nodes() >= most.saturating_mul(PASSING_LINKS) {
+            if !self.evict_if_full(most, now)
+                && self.links.node_link_count() >= most.saturating_mul(PASSING_LINKS)
+            {
                 return self.reject_link(id, "too many links; try again later");
             }
             self.links.accept(id, now);
@@ -127,7 +129,7 @@ impl<S: State> Engine<S> {
 
     /// Accepts a link from a browser client.
     pub(super) fn on_browser_client_up(&mut self, id: LinkId, codec: Codec, name: NodeId, now: Instant) {
-        if self.links.to_browser_clients() >= self.total_links_max() {
+        if self.links.browser_link_count() >= self.total_links_max() {
             return self.reject_link(id, "too many browser clients; connect to another node");
         }
         self.on_link_up(id, codec, now);
@@ -157,14 +159,14 @@ impl<S: State> Engine<S> {
     ) {
         let Some(link) = self.links.remove(id) else { return };
         let is_replaced = code == Some(CloseCode::NameTaken)
-            && link.guest.is_none()
+            && link.browser_peer.is_none()
             && self.lifecycle == Lifecycle::Running
             && (!self.is_admitted || self.membership.detector.may_be_replaced(&self.config.tuning, now));
         if is_replaced {
             return self.give_up_name(self.membership.own().incarnation, self.name_conflict.clone());
         }
         let expected = matches!(code, Some(CloseCode::Idle | CloseCode::Superseded | CloseCode::Busy));
-        let is_lasting = code.is_some_and(CloseCode::is_lasting);
+        let is_persistent = code.is_some_and(CloseCode::is_persistent);
         self.back_off_seed(link.target.as_ref(), now);
         let peer = link.peer_or_target().cloned();
         // Dials to absent and purged members are expected to fail, so they are not counted or reported.
@@ -173,13 +175,13 @@ impl<S: State> Engine<S> {
                 self.membership.is_absent(peer) || self.membership.redials.get(peer).is_some()
             });
         self.stats.broken_links += u64::from(!expected && !is_absent);
-        if let (Some(peer), true) = (&peer, is_lasting) {
+        if let (Some(peer), true) = (&peer, is_persistent) {
             self.links.back_off(peer, now + self.config.tuning.interval_us * REFUSED_ROUNDS);
         }
         match (&peer, &link.state) {
             (Some(peer), LinkState::Established { .. }) => {
                 if !expected {
-                    if link.guest.is_none() {
+                    if link.browser_peer.is_none() {
                         self.on_broken();
                     }
                     self.broadcast.on_link_down(peer);
@@ -199,20 +201,20 @@ impl<S: State> Engine<S> {
                 }
             }
             (Some(peer), state) => {
-                if *state == LinkState::Dialing && !is_lasting {
-                    let pause = self.membership.detector.pause(peer, &self.config.tuning);
+                if *state == LinkState::Dialing && !is_persistent {
+                    let pause = self.membership.detector.resend_interval(peer, &self.config.tuning);
                     let pause = if is_absent { pause.min(DIAL_INTERVAL) } else { pause };
                     self.links.back_off(peer, link.used_at + pause);
                     self.on_failed_dial(peer, now);
                 }
-                self.on_undialled(peer, now.since(link.used_at));
+                self.on_peer_unreachable(peer, now.since(link.used_at));
                 self.on_refused(peer, now);
-                self.free_name(peer);
+                self.admit_name_claimant(peer);
             }
             (None, _) => {}
         }
         if let Some(peer) = peer.as_ref().filter(|peer| !expected && self.links.preferred(peer).is_none()) {
-            self.bypass(peer, now);
+            self.route_around(peer, now);
         }
         if !is_absent {
             let reason = match link.target {
@@ -255,7 +257,7 @@ impl<S: State> Engine<S> {
             return;
         }
         if self.is_outbound_only() {
-            return self.membership.detector.on_gone(peer);
+            return self.membership.detector.on_member_inactive(peer);
         }
         if self.membership.list().member(peer).is_some_and(Member::is_outbound_only) {
             if !expected {
@@ -280,11 +282,11 @@ impl<S: State> Engine<S> {
     /// unreachable member during a long partition. The exception is the lost member that this round is
     /// trying. If that dial was slow to fail, it is retried immediately, since the network may have recovered
     /// in the meantime.
-    fn on_undialled(&mut self, peer: &NodeId, took: Duration) {
+    fn on_peer_unreachable(&mut self, peer: &NodeId, took: Duration) {
         if self.membership.list().is_active(peer) || self.links.preferred(peer).is_some() {
             return;
         }
-        if self.lost_tried.as_ref() == Some(peer) && took * 2 >= self.config.tuning.interval_us {
+        if self.probed_lost_member.as_ref() == Some(peer) && took * 2 >= self.config.tuning.interval_us {
             self.pending.on_link(peer);
         } else {
             self.pending.clear(peer);
@@ -293,7 +295,7 @@ impl<S: State> Engine<S> {
 
     pub(super) fn on_received(&mut self, id: LinkId, frame: &Bytes, now: Instant) {
         self.links.on_received(id, now);
-        if self.keep_frame(id, frame) {
+        if self.buffer_suspended_frame(id, frame) {
             return;
         }
         let Some(link) = self.links.get(id) else { return };
@@ -388,7 +390,7 @@ impl<S: State> Engine<S> {
 
     /// Closes the links to a member that is down.
     pub(super) fn close_silent_links(&mut self, peer: &NodeId) {
-        for link in self.links.with(peer).to_vec() {
+        for link in self.links.established_to(peer).to_vec() {
             self.on_broken();
             self.close(link, Refusal::new(CloseCode::Silent, "the peer is unresponsive"));
         }
@@ -408,7 +410,7 @@ impl<S: State> Engine<S> {
 
     /// Evicts a link if there are `links_max` or more. Returns `false` if none can be evicted.
     fn evict_if_full(&mut self, links_max: u32, now: Instant) -> bool {
-        if self.links.to_nodes() < links_max {
+        if self.links.node_link_count() < links_max {
             return true;
         }
         let router = self.router();

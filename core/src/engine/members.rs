@@ -47,7 +47,7 @@ impl<S: State> Engine<S> {
         let record = Member { status: Status::Left, incarnation, ..member.clone() };
         let remembered = self.config.tuning.forget_us.as_micros();
         let inactive_for = Duration::from_micros(remembered.saturating_sub(FORGET_AFTER.as_micros()));
-        self.membership.is_past(&record, inactive_for, &self.config.tuning, now);
+        self.membership.is_obsolete_record(&record, inactive_for, &self.config.tuning, now);
         self.on_member(record, None);
         Ok(())
     }
@@ -58,7 +58,7 @@ impl<S: State> Engine<S> {
         if !self.merge_member(record) {
             return false;
         }
-        self.spread_members(&[id], &Map::new(), None, from);
+        self.broadcast_members(&[id], &Map::new(), None, from);
         true
     }
 
@@ -137,7 +137,7 @@ impl<S: State> Engine<S> {
         let inactive_for = Duration::from_secs(u64::from(update.gone_s));
         // Most records of active members are already known.
         if (!is_gone && ours == Some(member))
-            || self.membership.is_past(member, inactive_for, &self.config.tuning, self.now)
+            || self.membership.is_obsolete_record(member, inactive_for, &self.config.tuning, self.now)
         {
             return None;
         }
@@ -184,8 +184,8 @@ impl<S: State> Engine<S> {
     }
 
     /// Completes overdue departures, and purges members that have been gone for `forget_us`.
-    pub(super) fn purge_the_dead(&mut self, now: Instant) {
-        for due in self.membership.due_dead(&self.config.tuning, now) {
+    pub(super) fn purge_inactive_members(&mut self, now: Instant) {
+        for due in self.membership.due_inactive_actions(&self.config.tuning, now) {
             match due {
                 Due::Left(record) => drop(self.on_member(record, None)),
                 Due::Purge(id) => {
@@ -230,9 +230,9 @@ impl<S: State> Engine<S> {
             Claim::Refuted { by, was_wronged } => {
                 self.stats.refutations += u64::from(was_wronged);
                 if record.status == Status::Down {
-                    self.membership.doubt_deaths();
+                    self.membership.mark_all_deaths_unconfirmed();
                 }
-                self.on_member(self.membership.refreshed(by), None)
+                self.on_member(self.membership.own_record_with_incarnation(by), None)
             }
         }
     }

@@ -40,7 +40,7 @@ const REPORTED_MAX: usize = 8;
 
 /// The state of merge detection. None of it is saved.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Merges {
+pub(super) struct MergeDetection {
     started_at: Instant,
     was_started_with_seeds: bool,
     /// Addresses of the members that the previous generation of this node knew.
@@ -51,11 +51,11 @@ pub(super) struct Merges {
     /// Whether `origin` includes hashes from a peer to which this node was unknown, as when this node joined
     /// an existing cluster.
     has_adopted: bool,
-    reported: Vec<u32>,
+    reported_merge_ids: Vec<u32>,
 }
 
 /// Moves or appends `item` to the end of `list`, evicting the first item beyond `max`. Returns `true` if it is new.
-fn remember(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
+fn insert_most_recent(list: &mut Vec<u32>, item: u32, max: usize) -> bool {
     let is_new = !list.contains(&item);
     list.retain(|other| *other != item);
     list.push(item);
@@ -97,7 +97,7 @@ impl<S: State> Engine<S> {
             writers.map(|writer| (writer.generation, hash::part(writer.node.as_str(), &[]) as u32)).collect();
         sort(&mut writers);
         for (_, name) in writers.into_iter().take(OLDEST_WRITERS) {
-            remember(&mut self.merges.origin, name, ORIGIN_MAX);
+            insert_most_recent(&mut self.merges.origin, name, ORIGIN_MAX);
         }
     }
 
@@ -154,18 +154,18 @@ impl<S: State> Engine<S> {
         }
         self.merges.has_adopted |= !theirs.knows_receiver;
         for writer in &theirs.writers {
-            remember(&mut self.merges.origin, *writer, ORIGIN_MAX);
+            insert_most_recent(&mut self.merges.origin, *writer, ORIGIN_MAX);
         }
     }
 
     fn report_merge(&mut self, report: &MergeReport) {
-        if !remember(&mut self.merges.reported, report.id, REPORTED_MAX) {
+        if !insert_most_recent(&mut self.merges.reported_merge_ids, report.id, REPORTED_MAX) {
             return;
         }
         self.notify(Notice::ClustersMerged { via: report.via.clone(), peer: report.peer.clone() });
         for peer in self.links.peers() {
             if let Some(link) = self.links.preferred(&peer)
-                && self.links.can(&peer, wire::ORIGINS)
+                && self.links.supports(&peer, wire::ORIGINS)
                 && !self.links.is_browser_client(&peer)
             {
                 let merge = Some(report.clone());

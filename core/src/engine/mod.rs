@@ -83,8 +83,8 @@ use crate::wire::{CloseCode, Message, Refusal, Report};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use leave::{HandoffTarget, Lifecycle};
-use merge::Merges;
-use name_conflict::Newcomer;
+use merge::MergeDetection;
+use name_conflict::NameClaimant;
 
 /// The protocol state of one node.
 ///
@@ -127,12 +127,12 @@ pub struct Engine<S: State> {
     failed_dials: Map<NodeId, undiallable::FailedDials>,
     /// Down members that a peer lists as alive, each with the round from which a peer is asked to probe it.
     disputes: Map<NodeId, u64>,
-    merges: Merges,
+    merges: MergeDetection,
     ack_waits: AckWaits,
     ack_requests: AckRequests,
     ack_limit: AckLimit,
     /// The lost member that the current round is trying to reach.
-    lost_tried: Option<NodeId>,
+    probed_lost_member: Option<NodeId>,
     down_response: Option<down_members::DownResponse>,
     reports: BTreeMap<NodeId, (Instant, Report)>,
     /// The latest time that the driver has supplied.
@@ -144,7 +144,7 @@ pub struct Engine<S: State> {
     /// The address of another node with this node's name, as reported before this node was admitted.
     name_conflict: Option<Address>,
     /// Joining nodes that wait while the member with the same name is probed.
-    newcomers: Map<NodeId, Newcomer>,
+    name_claimants: Map<NodeId, NameClaimant>,
     /// When the engine last handled a timeout or detected a suspension.
     timed_out_at: Instant,
     /// Until when received frames may have been queued during a suspension.
@@ -208,18 +208,18 @@ impl<S: State> Engine<S> {
             hub: hub::Hub::default(),
             failed_dials: Map::default(),
             disputes: Map::default(),
-            merges: Merges::default(),
+            merges: MergeDetection::default(),
             ack_waits: AckWaits::default(),
             ack_requests: AckRequests::default(),
             ack_limit: AckLimit::default(),
-            lost_tried: None,
+            probed_lost_member: None,
             down_response: None,
             reports: BTreeMap::new(),
             now,
             next_round: now + first,
             is_admitted: config.join.is_empty(),
             name_conflict: None,
-            newcomers: Map::default(),
+            name_claimants: Map::default(),
             timed_out_at: now,
             waking_until: now,
             discarded_from: Set::default(),
@@ -266,7 +266,7 @@ impl<S: State> Engine<S> {
         if self.state.may_tell() {
             self.on_update(merged.news, None, None, now);
         } else if merged.news.is_some() {
-            self.offer(None);
+            self.sync_with_neighbours(None);
         }
         self.emit_changes(merged.changes, None);
         self.hand_off_late_write();

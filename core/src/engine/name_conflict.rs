@@ -21,7 +21,7 @@ const FRAMES_MAX: usize = 16;
 
 /// A joining node whose handshake is suspended.
 #[derive(Debug, Clone)]
-pub(super) struct Newcomer {
+pub(super) struct NameClaimant {
     link: LinkId,
     hello: Hello,
     bytes: usize,
@@ -45,7 +45,7 @@ impl<S: State> Engine<S> {
                 && member.generation != hello.generation
         });
         let name = hello.node.clone();
-        let is_browser_client = self.links.get(link).is_some_and(|link| link.guest.is_some());
+        let is_browser_client = self.links.get(link).is_some_and(|link| link.browser_peer.is_some());
         if hello.features & wire::JOINS == 0 || !has_name || is_browser_client || name == self.config.id {
             return false;
         }
@@ -55,33 +55,33 @@ impl<S: State> Engine<S> {
             self.outbox(&name).queue_summary(PendingSummary { store: false, cause: Cause::Greeting });
         }
         let until = self.now + self.config.tuning.probe_us;
-        self.newcomers
-            .insert(name, Newcomer { link, hello: hello.clone(), bytes, frames: Vec::new(), until });
+        self.name_claimants
+            .insert(name, NameClaimant { link, hello: hello.clone(), bytes, frames: Vec::new(), until });
         true
     }
 
     /// Buffers a frame from a waiting node. Returns `false` if the link is not waiting or the buffer is full.
-    pub(super) fn keep_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
-        let newcomer = self.newcomers.values_mut().find(|newcomer| newcomer.link == link);
-        let newcomer = newcomer.filter(|newcomer| newcomer.frames.len() < FRAMES_MAX);
-        newcomer.map(|newcomer| newcomer.frames.push(frame.clone())).is_some()
+    pub(super) fn buffer_suspended_frame(&mut self, link: LinkId, frame: &Bytes) -> bool {
+        let claimant = self.name_claimants.values_mut().find(|claimant| claimant.link == link);
+        let claimant = claimant.filter(|claimant| claimant.frames.len() < FRAMES_MAX);
+        claimant.map(|claimant| claimant.frames.push(frame.clone())).is_some()
     }
 
     /// Rejects any node that is waiting for this name, because the member has responded.
-    pub(super) fn keep_name(&mut self, name: &NodeId) {
-        if let Some(newcomer) = self.newcomers.remove(name) {
+    pub(super) fn reject_name_claimant(&mut self, name: &NodeId) {
+        if let Some(claimant) = self.name_claimants.remove(name) {
             let records =
                 self.membership.list().member(name).map(|member| Record(self.member_update(member)));
             let holder = Message::Members { records: records.into_iter().collect(), compare: None };
-            self.send_message(newcomer.link, name, Outgoing::new(holder, Cause::Greeting));
+            self.send_message(claimant.link, name, Outgoing::new(holder, Cause::Greeting));
             let reason = alloc::format!("the name '{name}' is taken; start this node with another --name");
-            self.close(newcomer.link, Refusal::new(CloseCode::NameTaken, reason));
+            self.close(claimant.link, Refusal::new(CloseCode::NameTaken, reason));
         }
     }
 
     /// Admits any node that is waiting for this name, because the member is unreachable.
-    pub(super) fn free_name(&mut self, name: &NodeId) {
-        if let Some(Newcomer { link, mut hello, bytes, frames, .. }) = self.newcomers.remove(name)
+    pub(super) fn admit_name_claimant(&mut self, name: &NodeId) {
+        if let Some(NameClaimant { link, mut hello, bytes, frames, .. }) = self.name_claimants.remove(name)
             && self.links.get(link).is_some()
         {
             hello.features &= !wire::JOINS;
@@ -93,15 +93,15 @@ impl<S: State> Engine<S> {
     }
 
     /// Returns when the next waiting node is admitted.
-    pub(super) fn newcomers_deadline(&self) -> Option<Instant> {
-        self.newcomers.values().map(|newcomer| newcomer.until).min()
+    pub(super) fn claimants_deadline(&self) -> Option<Instant> {
+        self.name_claimants.values().map(|claimant| claimant.until).min()
     }
 
     /// Admits the nodes whose wait has expired.
-    pub(super) fn free_names(&mut self, now: Instant) {
-        let due = self.newcomers.iter().filter(|(_, newcomer)| now >= newcomer.until);
+    pub(super) fn admit_overdue_claimants(&mut self, now: Instant) {
+        let due = self.name_claimants.iter().filter(|(_, claimant)| now >= claimant.until);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            self.free_name(&name);
+            self.admit_name_claimant(&name);
         }
     }
 }

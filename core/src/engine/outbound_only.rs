@@ -169,7 +169,7 @@ impl<S: State> Engine<S> {
         uplinks.check_at = now + period;
         // These probes also keep the mappings of NAT routers alive.
         for hub in uplinks.hubs.clone() {
-            if self.links.silence(&hub, now) >= Some(tuning.probe_us) {
+            if self.links.time_since_received(&hub, now) >= Some(tuning.probe_us) {
                 self.outbox(&hub).queue_summary(PendingSummary { store: false, cause: Cause::Silence });
             }
         }
@@ -207,7 +207,7 @@ impl<S: State> Engine<S> {
         let mut targets: Vec<Target> = peers.into_iter().map(Target::Peer).collect();
         for seed in self.seeds.due(now) {
             let is_needless = |id: &NodeId| self.links.preferred(id).is_some();
-            if !seed.found.as_ref().is_some_and(is_needless) {
+            if !seed.last_responder.as_ref().is_some_and(is_needless) {
                 targets.push(Target::Seed(seed.address.clone()));
             }
         }
@@ -223,7 +223,7 @@ impl<S: State> Engine<S> {
         for member in active {
             let id = member.id.clone();
             self.merge_member(Member { status: Status::Down, accusers: Vec::new(), ..member });
-            self.membership.doubt_death(&id);
+            self.membership.mark_death_unconfirmed(&id);
         }
     }
 }

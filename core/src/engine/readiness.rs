@@ -5,7 +5,7 @@ use crate::id::NodeId;
 use crate::membership::Status;
 use crate::state::State;
 use crate::store::Store;
-use crate::sync::first_sync::{Facts, Peer, SyncState, SyncStatus};
+use crate::sync::first_sync::{Peer, SyncConditions, SyncState, SyncStatus};
 use crate::time::{Duration, Instant};
 use crate::wire::SyncFlag;
 
@@ -51,7 +51,7 @@ impl<S: State> Engine<S> {
         if self.sync_status().state == SyncState::Synced && !self.state.has_deficit() {
             return;
         }
-        if let Some(state) = self.first_sync.update(self.sync_facts(), self.now) {
+        if let Some(state) = self.first_sync.update(self.sync_conditions(), self.now) {
             if state == SyncState::Synced {
                 self.instances.complete();
             }
@@ -59,8 +59,8 @@ impl<S: State> Engine<S> {
         }
     }
 
-    fn sync_facts(&self) -> Facts {
-        Facts {
+    fn sync_conditions(&self) -> SyncConditions {
+        SyncConditions {
             is_joining: self.membership.own().status == Status::Joining,
             is_alone: self.members().active_count() <= 1,
             has_reached_seed: self.has_reached_seed(),
@@ -126,7 +126,7 @@ impl Readiness {
             Status::Leaving => "the node is leaving",
             Status::Left => "the node has left",
             Status::Down => "the node is down",
-            _ if engine.first_sync.is_ready_after(uptime, engine.sync_facts()) => return Ok(()),
+            _ if engine.first_sync.is_ready_after(uptime, engine.sync_conditions()) => return Ok(()),
             Status::Joining => "the node is joining and has not reached a peer yet",
             _ if engine.sync_status().state == SyncState::Starting => "the node is starting",
             _ => "the node is syncing",

@@ -48,7 +48,7 @@ impl<S: State> Engine<S> {
         let is_purged = update.gone_s == PURGED;
         if member.status == Status::Left {
             self.membership.cancel_redial(member);
-        } else if is_purged && let Some(incarnation) = self.membership.left_in(&member.id) {
+        } else if is_purged && let Some(incarnation) = self.membership.leave_incarnation(&member.id) {
             let left = Member { incarnation, status: Status::Left, ..member.clone() };
             self.send_purged(from, left, Cause::Answer);
         }

@@ -35,7 +35,7 @@ impl<S: State> Engine<S> {
         if !self.is_outbound_only() {
             self.probe_suspects();
             self.probe_one_lost();
-            self.membership.share_absent(now);
+            self.membership.schedule_absent_check(now);
             self.dial_seeds(now);
             self.redial(now);
         }
@@ -48,7 +48,7 @@ impl<S: State> Engine<S> {
         }
         self.broadcast.throttle.on_round(pace);
         self.close_unused_links(now);
-        self.purge_the_dead(now);
+        self.purge_inactive_members(now);
         self.suspect_orphans();
         self.retry_instance_lists();
         self.retry_pending();
@@ -65,7 +65,7 @@ impl<S: State> Engine<S> {
             return;
         }
         let is_first = members.tree_position(&self.config.id) == Some(0);
-        let orphaned = |member: &&Member| {
+        let is_orphaned = |member: &&Member| {
             if !member.is_light_client() || !member.status.is_active() || self.links.is_linked(&member.id) {
                 return false;
             }
@@ -75,7 +75,7 @@ impl<S: State> Engine<S> {
             }
         };
         let orphans: Vec<NodeId> =
-            self.membership.list().iter().filter(orphaned).map(|member| member.id.clone()).collect();
+            self.membership.list().iter().filter(is_orphaned).map(|member| member.id.clone()).collect();
         for id in orphans {
             self.suspect_member(&id);
         }
@@ -89,8 +89,8 @@ impl<S: State> Engine<S> {
         if let Some(link) = self.links.preferred(peer)
             && self.links.get(link).is_some_and(|link| link.codec == Codec::Postcard)
         {
-            let said = (0, MessageKind::Survey, 0, Cause::Survey);
-            self.send_frame(link, Some(peer), said, wire::preview_unknown());
+            let description = (0, MessageKind::Survey, 0, Cause::Survey);
+            self.send_frame(link, Some(peer), description, wire::preview_unknown());
         }
     }
 
@@ -105,7 +105,7 @@ impl<S: State> Engine<S> {
         let mut linked = self.linked_partners();
         let keeps_links = strategy.is_eager() || self.is_overloaded();
         // During a partition, links appear to be open until they time out.
-        linked.retain(|id| !self.membership.detector.gave_up(id));
+        linked.retain(|id| !self.membership.detector.has_failed_direct_probe(id));
         let ids = self.membership.partners(count, &linked, keeps_links, &mut self.rng);
         // The first sync must be resumed even under a strategy without anti-entropy.
         let store = strategy.repairs() || self.first_sync.is_overdue(self.now);
@@ -139,7 +139,7 @@ impl<S: State> Engine<S> {
         }
         for id in self.membership.take_absent(now) {
             // These dials never evict another link.
-            let has_room = self.links.to_nodes() < self.config.tuning.links_max;
+            let has_room = self.links.node_link_count() < self.config.tuning.links_max;
             if has_room && self.links.preferred(&id).is_none() {
                 self.dial(Target::Peer(id), now);
             }
@@ -148,14 +148,14 @@ impl<S: State> Engine<S> {
 
     /// Stops dialling the down member that the previous round selected, and selects another one.
     pub(super) fn probe_one_lost(&mut self) {
-        if let Some(last) = self.lost_tried.take()
+        if let Some(last) = self.probed_lost_member.take()
             && !self.membership.list().is_active(&last)
             && self.links.preferred(&last).is_none()
         {
             self.pending.clear(&last);
         }
-        self.lost_tried = self.membership.one_lost(self.stats.rounds, &mut self.rng);
-        if let Some(id) = self.lost_tried.clone() {
+        self.probed_lost_member = self.membership.pick_lost_member(self.stats.rounds, &mut self.rng);
+        if let Some(id) = self.probed_lost_member.clone() {
             self.outbox(&id).queue_summary(PendingSummary { store: true, cause: Cause::Return });
         }
     }

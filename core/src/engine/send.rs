@@ -69,7 +69,7 @@ impl<S: State> Engine<S> {
         while let Some(id) = self.pending.take_waiting(now) {
             self.flush_peer(&id, now);
         }
-        for id in self.broadcast.throttle.take_gathered(self.pace(), now) {
+        for id in self.broadcast.throttle.take_due_batch(self.pace(), now) {
             self.pending.on_link(&id);
         }
         while let Some(id) = self.pending.take_changed() {
@@ -160,7 +160,7 @@ impl<S: State> Engine<S> {
 
     fn take_token(&mut self, peer: &NodeId, purpose: Purpose, now: Instant) -> bool {
         if self.links.is_outbound_only(peer) {
-            return self.pending.take_share(purpose, || self.links.to_outbound_only(), now);
+            return self.pending.take_share(purpose, || self.links.outbound_only_link_count(), now);
         }
         self.pending.take_token(purpose, now)
     }
@@ -187,9 +187,10 @@ impl<S: State> Engine<S> {
     /// Removes the next item from the outbox and builds its message.
     fn next_message(&mut self, id: &NodeId, purpose: Purpose, now: Instant) -> Option<Outgoing<S>> {
         let summary: fn(&mut S, Option<&S::Digest>) -> S::Digest =
-            if self.links.can(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
-        let has_notes =
-            self.state.uses_notes() && self.links.can(id, wire::NOTES) && !self.links.is_browser_client(id);
+            if self.links.supports(id, wire::LEAVES_OUT) { S::brief_digest } else { S::digest };
+        let has_notes = self.state.uses_notes()
+            && self.links.supports(id, wire::NOTES)
+            && !self.links.is_browser_client(id);
         let outbox = self.pending.get_mut(id)?;
         if purpose == Purpose::Eager {
             let requests_ack = core::mem::take(&mut outbox.ack_request);
@@ -221,7 +222,7 @@ impl<S: State> Engine<S> {
                 return Some(Outgoing::new(Message::Digest { digest, mode }, Cause::Answer));
             }
         }
-        if let Some(PendingDelta { theirs, push, pull }) = outbox.delta.take() {
+        if let Some(PendingDelta { peer_digest: theirs, push, pull }) = outbox.delta.take() {
             if !push {
                 let digest = summary(&mut self.state, Some(&theirs));
                 return Some(Outgoing::new(Message::Digest { digest, mode: Mode::PushPull }, Cause::Answer));
@@ -266,7 +267,7 @@ impl<S: State> Engine<S> {
         let cause = pending.values().next().copied().unwrap_or(Cause::Answer);
         // A `Down` record that this node created while partitioned may be wrong. It is sent only to the
         // member itself, which can refute it.
-        pending.retain(|member, _| member == id || !self.membership.is_doubted(member));
+        pending.retain(|member, _| member == id || !self.membership.is_death_unconfirmed(member));
         let sync = self.next_instance_sync(id, &mut pending);
         let members = self.membership.list();
         let records = take_records(&mut pending, members, |member| self.member_update(member));

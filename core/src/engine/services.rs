@@ -18,7 +18,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A member's status and its instances, sorted by ID.
-type Offer<'a> = (Status, &'a [Arc<Instance>]);
+type MemberInstances<'a> = (Status, &'a [Arc<Instance>]);
 
 impl<S: State> Engine<S> {
     /// Adds an instance to this node, or replaces the one with the same ID, and restarts its TTL. Nothing is
@@ -157,7 +157,7 @@ impl<S: State> Engine<S> {
             self.store_list(&own, list);
         }
         if self.merge_member(Member { metadata, ..own }) {
-            self.spread_members(&[id], &patchable, None, None);
+            self.broadcast_members(&[id], &patchable, None, None);
         }
     }
 
@@ -180,7 +180,12 @@ impl<S: State> Engine<S> {
         self.emit_service_events(&after.id, (before.unwrap_or(after).status, &old), (after.status, &new));
     }
 
-    fn emit_service_events(&mut self, node: &NodeId, (was, old): Offer<'_>, (status, new): Offer<'_>) {
+    fn emit_service_events(
+        &mut self,
+        node: &NodeId,
+        (was, old): MemberInstances<'_>,
+        (status, new): MemberInstances<'_>,
+    ) {
         let find = |list: &[Arc<Instance>], id: &str| {
             list.binary_search_by(|instance| instance.id.as_str().cmp(id)).ok()
         };

@@ -39,7 +39,7 @@ impl<S: State> Engine<S> {
         tuning.check()?;
         self.tick(now);
         if tuning.limiter != self.config.tuning.limiter {
-            self.pending.limit(tuning.limiter, now);
+            self.pending.set_limiter(tuning.limiter, now);
         }
         let strategy_before = core::mem::replace(&mut self.config.tuning, tuning).strategy;
         if strategy_before != tuning.strategy {

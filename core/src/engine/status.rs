@@ -93,7 +93,7 @@ impl<S: State> Engine<S> {
     #[doc(alias = "status request")]
     pub fn survey(&mut self, count: u32, now: Instant) {
         self.tick(now);
-        for id in self.membership.next_to_survey(count) {
+        for id in self.membership.next_status_target(count) {
             self.outbox(&id).survey = true;
         }
     }

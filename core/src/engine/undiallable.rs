@@ -71,7 +71,7 @@ impl<S: State> Engine<S> {
     /// Handles a successful indirect probe. If the member's failure is disputed, the next report revives it.
     pub(super) fn settle_dispute(&mut self, id: &NodeId) {
         if self.disputes.remove(id).is_some() {
-            self.membership.doubt_death(id);
+            self.membership.mark_death_unconfirmed(id);
         }
     }
 

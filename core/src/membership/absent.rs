@@ -69,7 +69,7 @@ impl Membership {
 
     /// Schedules a check of which absent members this node is responsible for, since the ring may have
     /// changed.
-    pub(crate) fn share_absent(&mut self, now: Instant) {
+    pub(crate) fn schedule_absent_check(&mut self, now: Instant) {
         if self.absent.dial_at.is_none() && !self.absent.since.is_empty() {
             self.absent.dial_at = Some(now);
         }

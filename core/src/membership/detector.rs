@@ -49,7 +49,7 @@ pub(super) const RETURNING: Duration = Duration::from_secs(10);
 pub(crate) enum Step {
     /// Resend the probe.
     Ask(NodeId),
-    /// Request indirect probes, and report their number with [`Detector::helped`].
+    /// Request indirect probes, and report their number with [`Detector::set_indirect_probes`].
     Help(NodeId),
     /// Suspect the member.
     Suspect(NodeId),
@@ -63,23 +63,23 @@ pub(crate) enum Step {
 #[derive(Debug, Clone, Copy)]
 struct Probe {
     since: Instant,
-    again_at: Instant,
+    resend_at: Instant,
     /// Since when this node has been unable to send the probe. That time does not count towards the timeout.
-    held_at: Option<Instant>,
+    blocked_since: Option<Instant>,
     /// The number of indirect probes requested, or `None` if that step has not been reached.
-    helpers: Option<u8>,
+    indirect_probes: Option<u8>,
     /// The number of relays that reported no response.
     nacks: u8,
     /// Whether the probe tests one link of an outbound-only node.
     is_direct_only: bool,
     /// Whether the probe has timed out. It is kept because a late response still measures the response time.
-    failed: bool,
+    has_timed_out: bool,
 }
 
 impl Probe {
     /// Returns how long the member has had to respond.
-    fn waited(&self, now: Instant) -> Duration {
-        self.held_at.unwrap_or(now).since(self.since)
+    fn time_waited(&self, now: Instant) -> Duration {
+        self.blocked_since.unwrap_or(now).since(self.since)
     }
 }
 
@@ -106,7 +106,7 @@ pub(crate) struct Detector {
     relays: Map<NodeId, Relay>,
     /// Members that are alive but did not respond to this node's last direct probe, each with the relay that
     /// reached it, if any.
-    out_of_reach: Map<NodeId, Option<NodeId>>,
+    indirect_only_members: Map<NodeId, Option<NodeId>>,
     pub(crate) suspicions: Suspicions,
     /// Lifeguard's local health multiplier minus one. 0 means healthy.
     health: u8,
@@ -122,20 +122,20 @@ impl Detector {
     /// Records that the member is being probed. Resumes the timeout if it was paused.
     pub(crate) fn on_probe_sent(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            if let Some(at) = probe.held_at.take() {
+            if let Some(at) = probe.blocked_since.take() {
                 probe.since = probe.since + now.since(at);
             }
             return;
         }
-        let again_at = now + self.pause(id, tuning);
+        let resend_at = now + self.resend_interval(id, tuning);
         let probe = Probe {
             since: now,
-            again_at,
-            held_at: None,
-            helpers: None,
+            resend_at,
+            blocked_since: None,
+            indirect_probes: None,
             nacks: 0,
             is_direct_only: false,
-            failed: false,
+            has_timed_out: false,
         };
         self.pending_probes.insert(id.clone(), probe);
     }
@@ -143,22 +143,22 @@ impl Detector {
     /// Pauses the probe's timeout because this node is currently unable to send it.
     pub(crate) fn on_probe_blocked(&mut self, id: &NodeId, now: Instant) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.held_at.get_or_insert(now);
+            probe.blocked_since.get_or_insert(now);
         }
     }
 
     /// Records a message from the member, which resolves its probe. Returns the nodes that requested an
     /// indirect probe of it.
     pub(crate) fn on_message(&mut self, id: &NodeId, tuning: &Tuning, now: Instant) -> Set<NodeId> {
-        if self.is_out_of_touch(tuning, now) {
+        if self.may_be_marked_down(tuning, now) {
             self.returned_at = Some(now);
         }
         self.received_at = now;
         self.suspects_own_network = false;
-        self.out_of_reach.remove(id);
+        self.indirect_only_members.remove(id);
         if let Some(probe) = self.pending_probes.remove(id) {
-            self.health = self.health.saturating_sub(u8::from(probe.helpers.is_none()));
-            let took = probe.waited(now);
+            self.health = self.health.saturating_sub(u8::from(probe.indirect_probes.is_none()));
+            let took = probe.time_waited(now);
             self.round_trip = (self.round_trip * 7 + took) / 8;
             // The probe timeout shrinks slowly, because one fast response does not show that the member
             // has recovered.
@@ -175,12 +175,12 @@ impl Detector {
     /// Returns `true` if this node is isolated or was until recently. Another node may then have replaced it.
     pub(crate) fn may_be_replaced(&self, tuning: &Tuning, now: Instant) -> bool {
         let has_just_returned = self.returned_at.is_some_and(|at| now.since(at) < RETURNING);
-        has_just_returned || self.is_out_of_touch(tuning, now)
+        has_just_returned || self.may_be_marked_down(tuning, now)
     }
 
     /// Returns `true` if this node has received nothing for so long that other nodes may have marked it as
     /// down.
-    pub(crate) fn is_out_of_touch(&self, tuning: &Tuning, now: Instant) -> bool {
+    pub(crate) fn may_be_marked_down(&self, tuning: &Tuning, now: Instant) -> bool {
         // This is the shortest duration of a suspicion.
         self.received_at > Instant::ZERO && now.since(self.received_at) >= tuning.probe_us * 4
     }
@@ -188,19 +188,19 @@ impl Detector {
     /// Records that an indirect probe through `helper` succeeded.
     pub(crate) fn on_ack(&mut self, id: &NodeId, helper: &NodeId) {
         if self.pending_probes.remove(id).is_some() {
-            self.out_of_reach.insert(id.clone(), Some(helper.clone()));
+            self.indirect_only_members.insert(id.clone(), Some(helper.clone()));
         }
     }
 
     /// Returns `true` if the member did not respond to this node's last direct probe. It is then neither used
     /// as a relay nor probed for other nodes.
-    pub(crate) fn gave_up(&self, id: &NodeId) -> bool {
-        self.out_of_reach.contains_key(id) || self.has_failed(id)
+    pub(crate) fn has_failed_direct_probe(&self, id: &NodeId) -> bool {
+        self.indirect_only_members.contains_key(id) || self.has_failed(id)
     }
 
     /// Returns `true` if the member's probe timed out and no response has arrived since.
     pub(crate) fn has_failed(&self, id: &NodeId) -> bool {
-        self.pending_probes.get(id).is_some_and(|probe| probe.failed)
+        self.pending_probes.get(id).is_some_and(|probe| probe.has_timed_out)
     }
 
     /// Returns `true` if the member has an extended probe timeout.
@@ -209,14 +209,14 @@ impl Detector {
     }
 
     /// Returns the relay that reached the member when this node could not.
-    pub(crate) fn last_helper(&self, target: &NodeId) -> Option<&NodeId> {
-        self.out_of_reach.get(target)?.as_ref()
+    pub(crate) fn last_relay(&self, target: &NodeId) -> Option<&NodeId> {
+        self.indirect_only_members.get(target)?.as_ref()
     }
 
     /// Records that the member refuted a suspicion, and doubles its probe timeout.
     pub(crate) fn on_refuted(&mut self, id: &NodeId, tuning: &Tuning) {
         if self.pending_probes.remove(id).is_some() {
-            self.out_of_reach.or_insert_with(id.clone(), || None);
+            self.indirect_only_members.or_insert_with(id.clone(), || None);
         }
         let least = tuning.probe_us * 2;
         let most = tuning.probe_us * TIMEOUT_FACTOR_MAX;
@@ -225,23 +225,23 @@ impl Detector {
     }
 
     /// Discards the state of a member that is no longer active.
-    pub(crate) fn on_gone(&mut self, id: &NodeId) {
+    pub(crate) fn on_member_inactive(&mut self, id: &NodeId) {
         self.pending_probes.remove(id);
         self.probe_timeouts.remove(id);
-        self.out_of_reach.remove(id);
+        self.indirect_only_members.remove(id);
     }
 
     /// Records the number of indirect probes that were requested.
-    pub(crate) fn helped(&mut self, id: &NodeId, helpers: u8) {
+    pub(crate) fn set_indirect_probes(&mut self, id: &NodeId, indirect_probes: u8) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.helpers = Some(helpers);
+            probe.indirect_probes = Some(indirect_probes);
         }
     }
 
     /// Records that no indirect probe is possible, so that a failure of the probe says nothing about this node's health.
     pub(crate) fn skip_indirect_probes(&mut self, id: &NodeId) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.helpers = Some(0);
+            probe.indirect_probes = Some(0);
             probe.is_direct_only = true;
         }
     }
@@ -249,7 +249,7 @@ impl Detector {
     /// Records that a relay received no response either.
     pub(crate) fn on_nack(&mut self, id: &NodeId) {
         if let Some(probe) = self.pending_probes.get_mut(id) {
-            probe.nacks = probe.nacks.saturating_add(1).min(probe.helpers.unwrap_or_default());
+            probe.nacks = probe.nacks.saturating_add(1).min(probe.indirect_probes.unwrap_or_default());
         }
     }
 
@@ -261,7 +261,7 @@ impl Detector {
         tuning: &Tuning,
         now: Instant,
     ) -> bool {
-        let nack_at = now + self.pause(target, tuning);
+        let nack_at = now + self.resend_interval(target, tuning);
         let until = now + self.probe_timeouts(target, tuning);
         if self.relays.len() >= RELAYS_MAX && !self.relays.contains_key(target) {
             return false;
@@ -283,43 +283,44 @@ impl Detector {
         steps.extend(
             self.suspicions.take_ended(&self.under_load(tuning), active, now).into_iter().map(Step::Down),
         );
-        let failed = self
-            .pending_probes
-            .iter()
-            .filter(|(id, probe)| !probe.failed && probe.waited(now) >= self.probe_timeouts(id, tuning));
+        let failed = self.pending_probes.iter().filter(|(id, probe)| {
+            !probe.has_timed_out && probe.time_waited(now) >= self.probe_timeouts(id, tuning)
+        });
         let failed: Vec<(NodeId, Probe)> = failed.map(|(id, probe)| (id.clone(), *probe)).collect();
         // If several probes fail together and nothing has been received since they began, this node may be
         // the faulty one.
         let is_alone = failed.len() > 1 && failed.iter().all(|(_, probe)| probe.since >= self.received_at);
         if is_alone && !self.suspects_own_network {
             self.suspects_own_network = true;
-            self.worsen(1, tuning);
+            self.worsen_local_health(1, tuning);
         } else {
-            for (id, Probe { helpers, nacks, is_direct_only, .. }) in failed {
+            for (id, Probe { indirect_probes, nacks, is_direct_only, .. }) in failed {
                 // A relay that sent no negative acknowledgement suggests a fault at this node, so it worsens
                 // the local health score. Having no relay does so too.
-                let silent = match helpers {
+                let silent = match indirect_probes {
                     None | Some(0) => 1,
-                    Some(helpers) => helpers - nacks,
+                    Some(indirect_probes) => indirect_probes - nacks,
                 };
                 if !is_direct_only {
-                    self.worsen(silent, tuning);
+                    self.worsen_local_health(silent, tuning);
                 }
-                self.pending_probes.get_mut(&id).expect("the probe is pending").failed = true;
+                self.pending_probes.get_mut(&id).expect("the probe is pending").has_timed_out = true;
                 steps.push(Step::Suspect(id));
             }
         }
         let mut again = Vec::new();
-        for (id, probe) in self.pending_probes.iter().filter(|(_, probe)| !probe.failed) {
-            if probe.helpers.is_none() && probe.waited(now) * 2 >= self.probe_timeouts(id, tuning) {
+        for (id, probe) in self.pending_probes.iter().filter(|(_, probe)| !probe.has_timed_out) {
+            if probe.indirect_probes.is_none()
+                && probe.time_waited(now) * 2 >= self.probe_timeouts(id, tuning)
+            {
                 steps.push(Step::Help(id.clone()));
             }
-            if now >= probe.again_at {
-                again.push((id.clone(), now + self.pause(id, tuning)));
+            if now >= probe.resend_at {
+                again.push((id.clone(), now + self.resend_interval(id, tuning)));
             }
         }
-        for (id, again_at) in again {
-            self.pending_probes.get_mut(&id).expect("the probe is pending").again_at = again_at;
+        for (id, resend_at) in again {
+            self.pending_probes.get_mut(&id).expect("the probe is pending").resend_at = resend_at;
             steps.push(Step::Ask(id));
         }
         for (target, relay) in &mut self.relays {
@@ -335,7 +336,8 @@ impl Detector {
 
     /// Returns when the next step is due.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
-        let probes = self.pending_probes.values().filter(|probe| !probe.failed).map(|probe| probe.again_at);
+        let probes =
+            self.pending_probes.values().filter(|probe| !probe.has_timed_out).map(|probe| probe.resend_at);
         let relays = self.relays.values().map(|relay| relay.nack_at.unwrap_or(relay.until));
         probes.chain(relays).chain(self.suspicions.deadline(&self.under_load(tuning), active)).min()
     }
@@ -344,7 +346,7 @@ impl Detector {
     ///
     /// A long delay means that the process was paused or its machine is overloaded, so the delay is not
     /// counted against other members.
-    pub(crate) fn on_late(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
+    pub(crate) fn on_late_timer(&mut self, late: Duration, tuning: &Tuning, now: Instant) {
         self.lag = late.min(tuning.probe_us).max(self.lag / 8 * 7);
         if late * 2 < tuning.probe_us {
             return;
@@ -353,18 +355,18 @@ impl Detector {
             // If a probe began during the delay, extend its timeout only by the remainder of the delay.
             let late = late.min(now.since(probe.since));
             probe.since = probe.since + late;
-            probe.again_at = probe.again_at + late;
-            probe.held_at = probe.held_at.map(|at| at + late);
+            probe.resend_at = probe.resend_at + late;
+            probe.blocked_since = probe.blocked_since.map(|at| at + late);
         }
         for relay in self.relays.values_mut() {
             relay.until = relay.until + late;
         }
         self.suspicions.shift(late, now);
-        self.worsen(1, tuning);
+        self.worsen_local_health(1, tuning);
     }
 
     /// Worsens the local health by `by`, up to the configured maximum.
-    pub(crate) fn worsen(&mut self, by: u8, tuning: &Tuning) {
+    pub(crate) fn worsen_local_health(&mut self, by: u8, tuning: &Tuning) {
         self.health = self.health.saturating_add(by).min(tuning.local_health_max);
     }
 
@@ -378,9 +380,9 @@ impl Detector {
         &self,
         tuning: &Tuning,
     ) -> impl Iterator<Item = (&NodeId, Instant, Instant, u8)> {
-        self.pending_probes.iter().filter(|(_, probe)| !probe.failed).map(|(id, probe)| {
+        self.pending_probes.iter().filter(|(_, probe)| !probe.has_timed_out).map(|(id, probe)| {
             let until = probe.since + self.probe_timeouts(id, tuning);
-            (id, probe.since, until, probe.helpers.unwrap_or_default())
+            (id, probe.since, until, probe.indirect_probes.unwrap_or_default())
         })
     }
 
@@ -401,7 +403,7 @@ impl Detector {
     }
 
     /// Returns the interval at which a probe of this member is resent.
-    pub(crate) fn pause(&self, id: &NodeId, tuning: &Tuning) -> Duration {
+    pub(crate) fn resend_interval(&self, id: &NodeId, tuning: &Tuning) -> Duration {
         self.probe_timeouts(id, tuning) / PROBE_ATTEMPTS
     }
 }
@@ -427,7 +429,7 @@ mod tests {
         detector.on_probe_sent(&id(name), &Tuning::default(), at(ms));
     }
 
-    fn heard(detector: &mut Detector, name: &str, ms: u64) -> usize {
+    fn receive_from(detector: &mut Detector, name: &str, ms: u64) -> usize {
         detector.on_message(&id(name), &Tuning::default(), at(ms)).len()
     }
 
@@ -439,7 +441,7 @@ mod tests {
         assert_eq!(detector.deadline(&Tuning::default(), 5), Some(at(250)), "a resend is not a new probe");
         assert_eq!(due(&mut detector, 250), [Step::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 500), [Step::Help(id("a")), Step::Ask(id("a"))]);
-        detector.helped(&id("a"), 3);
+        detector.set_indirect_probes(&id("a"), 3);
         detector.on_nack(&id("a"));
         assert_eq!(due(&mut detector, 750), [Step::Ask(id("a"))]);
         assert_eq!(due(&mut detector, 999), []);
@@ -452,13 +454,13 @@ mod tests {
     #[test]
     fn local_health_is_capped_and_recovers_with_each_response() {
         let mut detector = Detector::default();
-        detector.worsen(50, &Tuning::default());
+        detector.worsen_local_health(50, &Tuning::default());
         assert_eq!(detector.health(), 8);
-        heard(&mut detector, "a", 0);
+        receive_from(&mut detector, "a", 0);
         assert_eq!(detector.health(), 8, "the member was not probed");
         for _ in 0..9 {
             on_probe_sent(&mut detector, "a", 0);
-            heard(&mut detector, "a", 1);
+            receive_from(&mut detector, "a", 1);
         }
         assert_eq!(detector.health(), 0);
     }
@@ -468,7 +470,7 @@ mod tests {
         let mut detector = Detector::default();
         for name in ["a", "b"] {
             on_probe_sent(&mut detector, name, 0);
-            detector.helped(&id(name), 1);
+            detector.set_indirect_probes(&id(name), 1);
             detector.on_nack(&id(name));
         }
         assert!(!due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
@@ -482,7 +484,7 @@ mod tests {
         let mut detector = Detector::default();
         on_probe_sent(&mut detector, "a", 0);
         on_probe_sent(&mut detector, "b", 0);
-        heard(&mut detector, "c", 500);
+        receive_from(&mut detector, "c", 500);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("b"))));
     }
 
@@ -498,16 +500,16 @@ mod tests {
         }
         for _ in 0..60 {
             on_probe_sent(&mut detector, "a", 0);
-            heard(&mut detector, "a", 20);
+            receive_from(&mut detector, "a", 20);
         }
         assert_eq!(probe_timeouts(&detector), 1_000, "the member responds quickly again");
         detector.on_refuted(&id("a"), &tuning);
-        detector.on_gone(&id("a"));
+        detector.on_member_inactive(&id("a"));
         assert_eq!(probe_timeouts(&detector), 1_000, "the timeout is reset");
         // A response that arrives after the suspicion still measures the response time.
         on_probe_sent(&mut detector, "a", 0);
         assert!(due(&mut detector, 1_000).contains(&Step::Suspect(id("a"))));
-        heard(&mut detector, "a", 3_000);
+        receive_from(&mut detector, "a", 3_000);
         assert_eq!(probe_timeouts(&detector), 9_000);
     }
 
@@ -520,27 +522,27 @@ mod tests {
         let nack = |requester| Step::Nack { target: id("t"), requester: id(requester) };
         assert_eq!(due(&mut detector, 250), [nack("a"), nack("b")]);
         assert_eq!(due(&mut detector, 260), [], "once");
-        assert_eq!(heard(&mut detector, "t", 300), 2);
+        assert_eq!(receive_from(&mut detector, "t", 300), 2);
         assert!(detector.relay(&id("t"), &id("a"), &tuning, at(600)));
         due(&mut detector, 900);
         due(&mut detector, 1_600);
-        assert_eq!(heard(&mut detector, "t", 1_700), 0, "too late");
+        assert_eq!(receive_from(&mut detector, "t", 1_700), 0, "too late");
     }
 
     #[test]
     fn unreachable_member_and_its_relay_are_remembered() {
         let mut detector = Detector::default();
         on_probe_sent(&mut detector, "a", 0);
-        assert!(!detector.gave_up(&id("a")), "the probe is still pending");
+        assert!(!detector.has_failed_direct_probe(&id("a")), "the probe is still pending");
         detector.on_ack(&id("a"), &id("c"));
-        assert!(detector.gave_up(&id("a")), "the member is reachable only indirectly");
-        assert_eq!(detector.last_helper(&id("a")), Some(&id("c")));
-        heard(&mut detector, "a", 500);
-        assert!(!detector.gave_up(&id("a")));
-        assert!(detector.last_helper(&id("a")).is_none());
+        assert!(detector.has_failed_direct_probe(&id("a")), "the member is reachable only indirectly");
+        assert_eq!(detector.last_relay(&id("a")), Some(&id("c")));
+        receive_from(&mut detector, "a", 500);
+        assert!(!detector.has_failed_direct_probe(&id("a")));
+        assert!(detector.last_relay(&id("a")).is_none());
         on_probe_sent(&mut detector, "a", 1_000);
         due(&mut detector, 2_000);
-        assert!(detector.gave_up(&id("a")), "it was suspected");
+        assert!(detector.has_failed_direct_probe(&id("a")), "it was suspected");
     }
 
     #[test]
@@ -559,7 +561,7 @@ mod tests {
     fn local_pause_does_not_count_against_members() {
         let mut detector = Detector::default();
         on_probe_sent(&mut detector, "a", 0);
-        detector.on_late(Duration::from_secs(60), &Tuning::default(), at(60_000));
+        detector.on_late_timer(Duration::from_secs(60), &Tuning::default(), at(60_000));
         assert_eq!(due(&mut detector, 60_200), []);
     }
 }

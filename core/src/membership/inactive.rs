@@ -31,7 +31,7 @@ pub(crate) struct DeadNodes {
 
 impl DeadNodes {
     /// Records the member's current status.
-    pub(super) fn note(&mut self, id: &NodeId, status: Status, now: Instant) {
+    pub(super) fn track_status(&mut self, id: &NodeId, status: Status, now: Instant) {
         if status.is_active() {
             self.since.remove(id);
         } else if !self.since.contains_key(id) {
@@ -48,20 +48,20 @@ impl DeadNodes {
     /// and has been gone for at least `forget`.
     ///
     /// Otherwise adopts the sender's `inactive_for`, if that is longer than the local value.
-    pub(super) fn is_past(
+    pub(super) fn is_obsolete_record(
         &mut self,
-        told: &Member,
+        received: &Member,
         inactive_for: Duration,
         members: &Members,
         forget: Duration,
         now: Instant,
     ) -> bool {
-        let known = members.member(&told.id);
-        let is_purged = |(incarnation, _): &(Incarnation, Status)| told.incarnation <= *incarnation;
-        if known.is_none() && self.purged.get(&told.id).is_some_and(is_purged) {
+        let known = members.member(&received.id);
+        let is_purged = |(incarnation, _): &(Incarnation, Status)| received.incarnation <= *incarnation;
+        if known.is_none() && self.purged.get(&received.id).is_some_and(is_purged) {
             return true;
         }
-        if !told.status.is_gone() {
+        if !received.status.is_gone() {
             return false;
         }
         if known.is_none() && inactive_for >= forget {
@@ -69,9 +69,9 @@ impl DeadNodes {
         }
         // An outdated record can still carry newer metadata, but its age does not apply to the current
         // incarnation.
-        if known.is_none_or(|ours| told.standing() > ours.standing()) {
+        if known.is_none_or(|ours| received.standing() > ours.standing()) {
             let since = now - inactive_for;
-            let at = self.since.or_insert_with(told.id.clone(), || since);
+            let at = self.since.or_insert_with(received.id.clone(), || since);
             *at = since.min(*at);
         }
         false
@@ -85,9 +85,9 @@ impl DeadNodes {
             let record = members.member(id)?;
             match record.status {
                 Status::Down | Status::Left if inactive_for >= forget => Some(Due::Purge(id.clone())),
-                Status::Leaving => Some(Due::Left(left(record))),
+                Status::Leaving => Some(Due::Left(as_left(record))),
                 // A browser client cannot be dialled, so there is no reason to keep it as down.
-                Status::Down if record.is_light_client() => Some(Due::Left(left(record))),
+                Status::Down if record.is_light_client() => Some(Due::Left(as_left(record))),
                 _ => None,
             }
         });
@@ -125,7 +125,7 @@ impl DeadNodes {
     }
 }
 
-fn left(record: &Member) -> Member {
+fn as_left(record: &Member) -> Member {
     Member { status: Status::Left, ..record.clone() }
 }
 
@@ -157,8 +157,8 @@ mod tests {
         let down = member("a", Status::Down);
         let leaving = member("b", Status::Leaving);
         let mut members: Members = [down.clone(), leaving.clone()].into_iter().collect();
-        dead.note(&down.id, down.status, at(0));
-        dead.note(&leaving.id, leaving.status, at(5));
+        dead.track_status(&down.id, down.status, at(0));
+        dead.track_status(&leaving.id, leaving.status, at(5));
         assert_eq!(dead.due(&members, forget, at(14)), []);
         let left = Due::Left(Member { status: Status::Left, ..leaving });
         assert_eq!(dead.due(&members, forget, at(15)), [left]);
@@ -166,9 +166,12 @@ mod tests {
         members.forget(&down.id);
         dead.purge(&down.id, down.incarnation, down.status);
         let alive = Member { status: Status::Alive, ..down.clone() };
-        assert!(dead.is_past(&alive, Duration::ZERO, &members, forget, at(61)), "the record is stale");
+        assert!(
+            dead.is_obsolete_record(&alive, Duration::ZERO, &members, forget, at(61)),
+            "the record is stale"
+        );
         let later = Member { incarnation: Incarnation(down.incarnation.0 + 1), ..alive };
-        assert!(!dead.is_past(&later, Duration::ZERO, &members, forget, at(61)));
+        assert!(!dead.is_obsolete_record(&later, Duration::ZERO, &members, forget, at(61)));
         assert_eq!(dead.revive(&down.id), Some(down.incarnation));
     }
 
@@ -178,9 +181,9 @@ mod tests {
         let forget = Duration::from_secs(60);
         let page = Member { address: None, ..member("tab", Status::Down) };
         let members: Members = [page.clone()].into_iter().collect();
-        dead.note(&page.id, page.status, Instant::ZERO);
+        dead.track_status(&page.id, page.status, Instant::ZERO);
         let due = |s| dead.due(&members, forget, Instant::ZERO + Duration::from_secs(s));
-        assert_eq!((due(9), due(10)), (vec![], vec![Due::Left(left(&page))]));
+        assert_eq!((due(9), due(10)), (vec![], vec![Due::Left(as_left(&page))]));
         assert_eq!(due(60), [Due::Purge(page.id.clone())]);
     }
 }

@@ -93,13 +93,13 @@ pub(crate) struct InstanceList {
     /// The version of the member's metadata to which this list corresponds, or 0 if that is unknown.
     pub(crate) version: u64,
     /// The oldest version from which a patch can be computed.
-    floor: u64,
+    oldest_patchable_version: u64,
     tags: Arc<Tags>,
     tags_version: u64,
     /// The results of the checks that apply to the whole member.
     pub(crate) node_checks: Vec<CheckResult>,
     entries: Map<String, Entry>,
-    /// The IDs that were removed after `floor`, oldest first.
+    /// The IDs that were removed after `oldest_patchable_version`, oldest first.
     removed: Vec<Removal>,
 }
 
@@ -114,9 +114,9 @@ struct Removal {
 #[derive(Debug, Clone)]
 struct Entry {
     instance: Arc<Instance>,
-    changed: u64,
+    changed_in_version: u64,
     /// The last change of anything but the health and its reason.
-    defined: u64,
+    defined_in_version: u64,
 }
 
 /// The changes that bring a member's list from the version `since`, or any later one, to `version`.
@@ -130,7 +130,7 @@ pub(crate) struct Patch {
     /// The `checksum` of the resulting list.
     checksum: u32,
     #[serde(deserialize_with = "read_changes")]
-    changes: Vec<Change>,
+    changes: Vec<InstanceChange>,
     /// The member's tags, if they have changed.
     #[serde(default)]
     tags: Option<MemberTags>,
@@ -145,13 +145,13 @@ struct MemberTags(#[serde(deserialize_with = "metadata::read_tags")] Tags);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Change {
+enum InstanceChange {
     Put(Record<Arc<Instance>>),
     Health { id: String, health: Health, reason: String },
     Remove(String),
 }
 
-impl Change {
+impl InstanceChange {
     fn health(Instance { id, service, .. }: &Instance) -> Self {
         Self::Health { id: id.clone(), health: service.health, reason: service.reason.clone() }
     }
@@ -165,8 +165,8 @@ impl Change {
     }
 }
 
-fn read_changes<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Change>, D::Error> {
-    record::upto(d, PATCH_BYTES_MAX, Change::bytes)
+fn read_changes<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<InstanceChange>, D::Error> {
+    record::upto(d, PATCH_BYTES_MAX, InstanceChange::bytes)
 }
 
 impl Patch {
@@ -176,7 +176,7 @@ impl Patch {
         CHANGE_BYTES
             + tags
             + check::bytes_of(&self.node_checks)
-            + self.changes.iter().map(Change::bytes).sum::<usize>()
+            + self.changes.iter().map(InstanceChange::bytes).sum::<usize>()
     }
 }
 
@@ -197,8 +197,8 @@ impl InstanceList {
         let removed = self.instances().filter(|old| !instances.contains_key(&old.id));
         let changed = instances.values().filter_map(|new| match self.entries.get(&new.id) {
             Some(old) if old.instance == *new => None,
-            Some(old) if differs_only_in_health(&old.instance, new) => Some(Change::health(new)),
-            _ => Some(Change::Put(Record(new.clone()))),
+            Some(old) if differs_only_in_health(&old.instance, new) => Some(InstanceChange::health(new)),
+            _ => Some(InstanceChange::Put(Record(new.clone()))),
         });
         Patch {
             node: node.clone(),
@@ -206,7 +206,7 @@ impl InstanceList {
             since: self.version,
             version: next.version,
             checksum: checksum(instances.values()),
-            changes: removed.map(|old| Change::Remove(old.id.clone())).chain(changed).collect(),
+            changes: removed.map(|old| InstanceChange::Remove(old.id.clone())).chain(changed).collect(),
             tags: (next.tags != self.tags).then(|| MemberTags((*next.tags).clone())),
             node_checks: self.node_checks.clone(),
         }
@@ -214,16 +214,20 @@ impl InstanceList {
 
     /// Returns `true` if the list knows all changes after the version `since`.
     pub(crate) fn reaches_back_to(&self, since: u64) -> bool {
-        since >= self.floor
+        since >= self.oldest_patchable_version
     }
 
     /// Returns the patch for a peer whose list has at least the version `since`.
     pub(crate) fn patch(&self, node: &NodeId, since: u64) -> Patch {
         let since = if self.reaches_back_to(since) { since } else { 0 };
         let removed = self.removed.iter().filter(|removal| since != 0 && removal.version > since);
-        let changed = self.entries.values().filter(|entry| entry.changed > since).map(|entry| {
-            let Entry { instance, defined, .. } = entry;
-            if *defined > since { Change::Put(Record(instance.clone())) } else { Change::health(instance) }
+        let changed = self.entries.values().filter(|entry| entry.changed_in_version > since).map(|entry| {
+            let Entry { instance, defined_in_version: defined, .. } = entry;
+            if *defined > since {
+                InstanceChange::Put(Record(instance.clone()))
+            } else {
+                InstanceChange::health(instance)
+            }
         });
         Patch {
             node: node.clone(),
@@ -231,7 +235,10 @@ impl InstanceList {
             since,
             version: self.version,
             checksum: checksum(self.instances()),
-            changes: removed.map(|removal| Change::Remove(removal.id.clone())).chain(changed).collect(),
+            changes: removed
+                .map(|removal| InstanceChange::Remove(removal.id.clone()))
+                .chain(changed)
+                .collect(),
             tags: (self.tags_version > since).then(|| MemberTags((*self.tags).clone())),
             node_checks: self.node_checks.clone(),
         }
@@ -244,25 +251,32 @@ impl InstanceList {
     /// may have a version that this list skipped, in which the value was different.
     pub(crate) fn patched(&self, patch: &Patch) -> Option<Self> {
         let Patch { generation, version, .. } = *patch;
-        let mut next =
-            if patch.since == 0 { Self { floor: version, ..Self::default() } } else { self.clone() };
+        let mut next = if patch.since == 0 {
+            Self { oldest_patchable_version: version, ..Self::default() }
+        } else {
+            self.clone()
+        };
         next.generation = generation;
         next.version = version;
         for change in &patch.changes {
             match change {
-                Change::Put(Record(instance)) => {
-                    let entry = Entry { instance: instance.clone(), changed: version, defined: version };
+                InstanceChange::Put(Record(instance)) => {
+                    let entry = Entry {
+                        instance: instance.clone(),
+                        changed_in_version: version,
+                        defined_in_version: version,
+                    };
                     next.entries.insert(instance.id.clone(), entry);
                 }
-                Change::Health { id, health, reason } => {
+                InstanceChange::Health { id, health, reason } => {
                     metadata::check_text("a reason", reason).ok()?;
                     let entry = next.entries.get_mut(id)?;
                     let service = &mut Arc::make_mut(&mut entry.instance).service;
                     service.health = *health;
                     service.reason = reason.clone();
-                    entry.changed = version;
+                    entry.changed_in_version = version;
                 }
-                Change::Remove(id) => {
+                InstanceChange::Remove(id) => {
                     metadata::check_text("an ID", id).ok()?;
                     next.entries.remove(id);
                     next.removed.push(Removal { version, id: id.clone() });
@@ -270,7 +284,8 @@ impl InstanceList {
             }
         }
         let forgotten = next.removed.drain(..next.removed.len().saturating_sub(REMOVED_MAX));
-        next.floor = forgotten.map(|removal| removal.version).fold(next.floor, u64::max);
+        next.oldest_patchable_version =
+            forgotten.map(|removal| removal.version).fold(next.oldest_patchable_version, u64::max);
         if let Some(MemberTags(tags)) = &patch.tags {
             next.tags = Arc::new(tags.clone());
             next.tags_version = version;

@@ -25,7 +25,7 @@ const PART_MEMBERS: usize = 4;
 
 /// Returns `true` if `parts` is a valid number of parts. It must be a power of two, so that each part of a
 /// coarse division is a union of parts of a finer one.
-pub(crate) fn is_division(parts: usize) -> bool {
+pub(crate) fn is_valid_part_count(parts: usize) -> bool {
     parts.is_power_of_two() && parts <= PARTS_MAX
 }
 
@@ -67,8 +67,8 @@ struct List {
     /// The ring: indices of the active records that have an address, in ascending order.
     in_tree: Vec<u32>,
     /// The number of active records, and the number of records that have tags.
-    active: u32,
-    tagged: u32,
+    active_count: u32,
+    tagged_count: u32,
     /// Hash of all records except those that are down or have left. Nodes purge those at different times,
     /// which must not make their lists differ.
     hash: StateHash,
@@ -112,7 +112,7 @@ impl Members {
 
     /// Returns the number of active members, including those without an address.
     pub fn active_count(&self) -> u32 {
-        self.0.active
+        self.0.active_count
     }
 
     /// Returns `true` if an active member has no address. Lets most clusters skip a scan of the list.
@@ -122,7 +122,7 @@ impl Members {
 
     /// Returns `true` if any member has tags. Lets most clusters skip a scan of the list.
     pub(crate) fn has_tags(&self) -> bool {
-        self.0.tagged > 0
+        self.0.tagged_count > 0
     }
 
     /// Returns the number of members on the ring, from which broadcast trees are built. These are the active
@@ -188,7 +188,7 @@ impl Members {
 
     /// Divides the list into `of` parts and returns the records in the selected `parts`, sorted by name, each
     /// with its hash.
-    pub(crate) fn within<'a>(
+    pub(crate) fn records_in_parts<'a>(
         &'a self,
         of: usize,
         parts: &'a [u16],
@@ -217,7 +217,7 @@ impl Members {
         let list = Arc::make_mut(&mut self.0);
         match found {
             Ok(at) => {
-                list.discount(at);
+                list.remove_from_indexes(at);
                 list.hashes[at] = after.hash();
                 list.replace(at, after.clone());
                 list.count(at);
@@ -254,7 +254,7 @@ impl Members {
     pub fn forget(&mut self, id: &NodeId) {
         if let Ok(at) = self.position(id) {
             let list = Arc::make_mut(&mut self.0);
-            list.discount(at);
+            list.remove_from_indexes(at);
             list.records.remove(at);
             list.parts.remove(at);
             list.hashes.remove(at);
@@ -309,28 +309,28 @@ impl List {
     /// Adds the record at index `at` to the counts, the ring and the hashes.
     fn count(&mut self, at: usize) {
         let member = &self.records[at];
-        self.active += u32::from(member.status.is_active());
-        self.tagged += u32::from(!member.metadata.tags.is_empty());
+        self.active_count += u32::from(member.status.is_active());
+        self.tagged_count += u32::from(!member.metadata.tags.is_empty());
         if member.is_in_tree()
             && let Err(place) = self.in_tree.binary_search(&(at as u32))
         {
             self.in_tree.insert(place, at as u32);
         }
-        self.toggle(at);
+        self.toggle_hashes(at);
     }
 
     /// Removes the record at index `at` from the counts, the ring and the hashes, before it is replaced or
     /// removed.
-    fn discount(&mut self, at: usize) {
-        self.toggle(at);
-        self.active -= u32::from(self.records[at].status.is_active());
-        self.tagged -= u32::from(!self.records[at].metadata.tags.is_empty());
+    fn remove_from_indexes(&mut self, at: usize) {
+        self.toggle_hashes(at);
+        self.active_count -= u32::from(self.records[at].status.is_active());
+        self.tagged_count -= u32::from(!self.records[at].metadata.tags.is_empty());
         if let Ok(place) = self.in_tree.binary_search(&(at as u32)) {
             self.in_tree.remove(place);
         }
     }
 
-    fn toggle(&mut self, at: usize) {
+    fn toggle_hashes(&mut self, at: usize) {
         if !self.records[at].status.is_gone() {
             let hash = self.hashes[at];
             self.hash.toggle(hash);
@@ -406,7 +406,7 @@ mod tests {
             }
             assert_eq!(list.0.records, expected.0.records);
             assert_eq!(list.hash(), expected.hash());
-            assert_eq!(list.0.active, expected.0.active);
+            assert_eq!(list.0.active_count, expected.0.active_count);
         }
     }
 

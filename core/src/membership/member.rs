@@ -206,7 +206,7 @@ impl Member {
 
     /// Returns how far the record's generation, incarnation or metadata version is ahead of
     /// `now`, in milliseconds.
-    pub(crate) fn ahead(&self, now: Instant) -> u64 {
+    pub(crate) fn clock_lead_ms(&self, now: Instant) -> u64 {
         let Metadata { version, generation, .. } = &self.metadata;
         let latest = [self.incarnation.0, self.generation.0, *version, generation.0].into_iter().max();
         latest.unwrap_or(0).saturating_sub(now.as_micros() / 1_000)

@@ -44,7 +44,7 @@ use inactive::DeadNodes;
 use list::{MEMBERS_MAX, News};
 use own_metadata::OwnMetadata;
 use redial::Redials;
-use refused::Refused;
+use refused::RefusedDials;
 
 /// A node's membership state. The list includes the node itself.
 #[derive(Debug, Clone)]
@@ -56,12 +56,12 @@ pub(crate) struct Membership {
     pub(crate) redials: Redials,
     deaths: Deaths,
     absent: Absent,
-    refused: Refused,
+    refused_dials: RefusedDials,
     pub(crate) crash_detection: CrashDetection,
     pub(crate) metadata: OwnMetadata,
     /// The incarnation with which this node refuted another node's claim to its name.
     name_claimed: Option<Incarnation>,
-    surveyed: Option<NodeId>,
+    last_status_target: Option<NodeId>,
 }
 
 impl Membership {
@@ -82,14 +82,14 @@ impl Membership {
             redials: Redials::default(),
             deaths: Deaths::default(),
             absent: Absent::default(),
-            refused: Refused::default(),
+            refused_dials: RefusedDials::default(),
             crash_detection: CrashDetection::default(),
             metadata,
             name_claimed: None,
-            surveyed: None,
+            last_status_target: None,
         };
         for member in membership.list.clone().iter() {
-            membership.note(member, now);
+            membership.track_status(member, now);
         }
         membership
     }
@@ -111,7 +111,7 @@ impl Membership {
 
     /// Merges a record. Returns the previous and the resulting record, or `None` if nothing changed.
     pub(crate) fn merge(&mut self, mut record: Member, tuning: &Tuning, now: Instant) -> Option<News> {
-        let wrong = self.take_back(&mut record);
+        let wrong = self.retract_unconfirmed_death(&mut record);
         let is_back = wrong.is_none();
         let mut news = self.list.merge(record)?;
         news.before = wrong.or(news.before);
@@ -133,7 +133,7 @@ impl Membership {
             let was_gone = is_back && before.as_ref().is_some_and(|before| before.status.is_gone());
             self.note_death(after, was_gone, now);
             self.note_refused(after);
-            self.note(after, now);
+            self.track_status(after, now);
         } else if after.status == Status::Suspect {
             self.detector.suspicions.confirm(&after.id, effective_accusers(after, &self.list));
         }
@@ -141,11 +141,11 @@ impl Membership {
     }
 
     /// Updates the suspicion timers and the sets of absent and departed members from a record.
-    fn note(&mut self, member: &Member, now: Instant) {
+    fn track_status(&mut self, member: &Member, now: Instant) {
         if member.id == self.id {
             return;
         }
-        self.dead.note(&member.id, member.status, now);
+        self.dead.track_status(&member.id, member.status, now);
         self.note_absent(member, now);
         let suspicions = &mut self.detector.suspicions;
         if member.status == Status::Suspect {
@@ -155,7 +155,7 @@ impl Membership {
             suspicions.end(&member.id);
         }
         if !member.status.is_active() {
-            self.detector.on_gone(&member.id);
+            self.detector.on_member_inactive(&member.id);
         }
     }
 
@@ -165,19 +165,19 @@ impl Membership {
     }
 
     /// Returns `true` if a received record must be ignored because the member has been purged or is due to
-    /// be. See `DeadNodes::is_past`.
-    pub(crate) fn is_past(
+    /// be. See `DeadNodes::is_obsolete_record`.
+    pub(crate) fn is_obsolete_record(
         &mut self,
-        told: &Member,
+        received: &Member,
         inactive_for: Duration,
         tuning: &Tuning,
         now: Instant,
     ) -> bool {
-        self.dead.is_past(told, inactive_for, &self.list, tuning.forget_us, now)
+        self.dead.is_obsolete_record(received, inactive_for, &self.list, tuning.forget_us, now)
     }
 
     /// Returns the actions that are due for inactive members.
-    pub(crate) fn due_dead(&self, tuning: &Tuning, now: Instant) -> Vec<Due> {
+    pub(crate) fn due_inactive_actions(&self, tuning: &Tuning, now: Instant) -> Vec<Due> {
         self.dead.due(&self.list, tuning.forget_us, now)
     }
 
@@ -220,7 +220,7 @@ impl Membership {
     }
 
     /// Returns the incarnation in which the member left or was removed, even if it has been purged since.
-    pub(crate) fn left_in(&self, id: &NodeId) -> Option<Incarnation> {
+    pub(crate) fn leave_incarnation(&self, id: &NodeId) -> Option<Incarnation> {
         let listed = self.list.member(id).map(|member| (member.incarnation, member.status));
         let (incarnation, status) = listed.or_else(|| self.dead.purged(id))?;
         (status == Status::Left).then_some(incarnation)

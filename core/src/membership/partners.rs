@@ -63,14 +63,14 @@ impl Membership {
                 partners.push(linked[rng.below(linked.len() as u64) as usize].clone());
             }
         }
-        partners.extend(self.drawn_from_tree(count - partners.len() as u32, rng));
+        partners.extend(self.sample_ring_members(count - partners.len() as u32, rng));
         sort(&mut partners);
         partners.dedup();
         partners
     }
 
     /// Returns up to `count` distinct random members of the ring, other than this node.
-    fn drawn_from_tree(&self, count: u32, rng: &mut Rng) -> Vec<NodeId> {
+    fn sample_ring_members(&self, count: u32, rng: &mut Rng) -> Vec<NodeId> {
         let members = self.list();
         let own = members.tree_position(&self.id);
         let others = members.tree_count() - u32::from(own.is_some());
@@ -84,7 +84,7 @@ impl Membership {
     ///
     /// This heals partitions, and finds members that were wrongly marked as down or that restarted without
     /// knowing a live peer.
-    pub(crate) fn one_lost(&self, round: u64, rng: &mut Rng) -> Option<NodeId> {
+    pub(crate) fn pick_lost_member(&self, round: u64, rng: &mut Rng) -> Option<NodeId> {
         let wanted = if round.is_multiple_of(LEFT_TRIED_EVERY) { Status::Left } else { Status::Down };
         let lost = self.list().iter().filter(|member| member.status == wanted && !member.is_client());
         let lost: Vec<&NodeId> = lost.map(|member| &member.id).collect();
@@ -117,16 +117,16 @@ impl Membership {
     }
 
     /// Returns the next `count` active members to send a status request to, in round-robin order.
-    pub(crate) fn next_to_survey(&mut self, count: u32) -> Vec<NodeId> {
+    pub(crate) fn next_status_target(&mut self, count: u32) -> Vec<NodeId> {
         let others = self.list.iter().filter(|member| member.status.is_active());
         let others: Vec<&NodeId> = others.map(|member| &member.id).filter(|id| **id != self.id).collect();
-        let start = match &self.surveyed {
+        let start = match &self.last_status_target {
             Some(last) => others.iter().position(|id| *id > last).unwrap_or(0),
             None => 0,
         };
         let turn = others[start..].iter().chain(&others[..start]);
         let ids: Vec<NodeId> = turn.take(count as usize).map(|id| (*id).clone()).collect();
-        self.surveyed = ids.last().cloned();
+        self.last_status_target = ids.last().cloned();
         ids
     }
 }

@@ -27,7 +27,7 @@ pub(crate) const CONFIRMERS: usize = 3;
 
 /// For each member that refuses connections, the time of the first refusal and the time of the next dial.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Refused(pub(super) Map<NodeId, (Instant, Instant)>);
+pub(super) struct RefusedDials(pub(super) Map<NodeId, (Instant, Instant)>);
 
 impl Membership {
     /// Returns `true` if a refused connection counts as evidence that the member is down.
@@ -44,7 +44,7 @@ impl Membership {
     /// Records a refused connection. Returns `true` if the refusals have lasted long enough and enough
     /// members confirm them.
     pub(crate) fn on_refused(&mut self, id: &NodeId, now: Instant) -> bool {
-        let (since, again_at) = self.refused.0.or_insert_with(id.clone(), || (now, now));
+        let (since, again_at) = self.refused_dials.0.or_insert_with(id.clone(), || (now, now));
         *again_at = now + TRY_EVERY;
         let has_lasted = now.since(*since) >= REFUSED_MIN;
         let is_confirmed =
@@ -57,13 +57,13 @@ impl Membership {
     pub(crate) fn witnesses<'a>(&'a self, suspect: &'a Member) -> impl Iterator<Item = &'a NodeId> {
         let ring = self.list.iter().filter(|member| member.is_in_tree()).map(|member| &member.id);
         ring.filter(|id| {
-            **id != suspect.id && !suspect.accusers.contains(id) && !self.refused.0.contains_key(*id)
+            **id != suspect.id && !suspect.accusers.contains(id) && !self.refused_dials.0.contains_key(*id)
         })
     }
 
     /// Returns the members that are due to be dialled again, and schedules their next dial.
     pub(crate) fn take_refused(&mut self, now: Instant) -> Vec<NodeId> {
-        let due = self.refused.0.iter_mut().filter(|(_, (_, again_at))| now >= *again_at);
+        let due = self.refused_dials.0.iter_mut().filter(|(_, (_, again_at))| now >= *again_at);
         let due = due.map(|(id, (_, again_at))| {
             *again_at = now + TRY_EVERY;
             id.clone()
@@ -73,13 +73,13 @@ impl Membership {
 
     /// Returns the time of the next such dial.
     pub(crate) fn refused_deadline(&self) -> Option<Instant> {
-        self.refused.0.values().map(|(_, again_at)| *again_at).min()
+        self.refused_dials.0.values().map(|(_, again_at)| *again_at).min()
     }
 
     /// Stops tracking a member that is no longer suspected.
     pub(super) fn note_refused(&mut self, member: &Member) {
         if member.status != Status::Suspect {
-            self.refused.0.remove(&member.id);
+            self.refused_dials.0.remove(&member.id);
         }
     }
 }

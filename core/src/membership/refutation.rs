@@ -3,7 +3,7 @@
 //!
 //! If two members have the same name, the one whose process started earlier keeps it, according to the nodes'
 //! own clocks. The lesser address breaks a tie. The other node stops and reports the reason.
-//! (`engine::newcomers` handles a conflict between a member and a joining node.)
+//! (`engine::name_conflict` handles a conflict between a member and a joining node.)
 //!
 //! A conflicting record may only be stale, so it is first refuted once. Only a record that supersedes this
 //! refutation proves that another node is alive. A node that restarts at a new address is therefore not
@@ -56,7 +56,7 @@ impl Membership {
             self.name_claimed = Some(by);
         } else if was_wronged {
             // A false suspicion suggests that this node is slow (Lifeguard).
-            self.detector.worsen(1, tuning);
+            self.detector.worsen_local_health(1, tuning);
         }
         Claim::Refuted { by, was_wronged }
     }
@@ -71,7 +71,7 @@ impl Membership {
     }
 
     /// Returns this node's record with the given incarnation and without any suspicion.
-    pub(crate) fn refreshed(&self, incarnation: Incarnation) -> Member {
+    pub(crate) fn own_record_with_incarnation(&self, incarnation: Incarnation) -> Member {
         let own = self.own().clone();
         let status = if own.status == Status::Joining { Status::Joining } else { Status::Alive };
         Member { incarnation, status, accusers: Default::default(), ..own }

@@ -30,14 +30,14 @@ pub struct Suspicion<'a> {
 /// All pending suspicions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Suspicions {
-    known: Map<NodeId, Known>,
+    by_member: Map<NodeId, SuspicionTimer>,
     /// Start times, grouped by the number of confirmations. All suspicions in a group have the same timeout,
     /// so only the oldest of each group determines the deadline.
-    oldest: [Set<(Instant, NodeId)>; ACCUSERS_MAX],
+    starts_by_confirmations: [Set<(Instant, NodeId)>; ACCUSERS_MAX],
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Known {
+struct SuspicionTimer {
     incarnation: Incarnation,
     since: Instant,
     confirmations: usize,
@@ -46,38 +46,38 @@ struct Known {
 impl Suspicions {
     /// Starts a suspicion, unless one is already pending for this incarnation.
     pub(crate) fn begin(&mut self, id: &NodeId, incarnation: Incarnation, now: Instant) {
-        if self.known.get(id).is_none_or(|known| known.incarnation != incarnation) {
+        if self.by_member.get(id).is_none_or(|known| known.incarnation != incarnation) {
             self.end(id);
-            self.keep(id, Known { incarnation, since: now, confirmations: 0 });
+            self.insert(id, SuspicionTimer { incarnation, since: now, confirmations: 0 });
         }
     }
 
     /// Updates the number of accusers of a suspected member.
     pub(crate) fn confirm(&mut self, id: &NodeId, accusers: usize) {
         let confirmations = accusers.saturating_sub(1).min(ACCUSERS_MAX - 1);
-        let known = self.known.get(id).copied();
+        let known = self.by_member.get(id).copied();
         if let Some(known) = known.filter(|known| known.confirmations != confirmations) {
             self.end(id);
-            self.keep(id, Known { confirmations, ..known });
+            self.insert(id, SuspicionTimer { confirmations, ..known });
         }
     }
 
     /// Returns how long this node has known that the member is suspected in this incarnation.
-    pub(super) fn lasted(&self, id: &NodeId, incarnation: Incarnation, now: Instant) -> Duration {
-        let known = self.known.get(id).filter(|known| known.incarnation == incarnation);
+    pub(super) fn suspected_duration(&self, id: &NodeId, incarnation: Incarnation, now: Instant) -> Duration {
+        let known = self.by_member.get(id).filter(|known| known.incarnation == incarnation);
         known.map_or(Duration::ZERO, |known| now.since(known.since))
     }
 
     /// Ends the suspicion of a member.
     pub(crate) fn end(&mut self, id: &NodeId) {
-        if let Some(Known { since, confirmations, .. }) = self.known.remove(id) {
-            self.oldest[confirmations].remove(&(since, id.clone()));
+        if let Some(SuspicionTimer { since, confirmations, .. }) = self.by_member.remove(id) {
+            self.starts_by_confirmations[confirmations].remove(&(since, id.clone()));
         }
     }
 
     /// Returns the suspected members, sorted by name.
     pub(crate) fn suspects(&self) -> impl Iterator<Item = &NodeId> {
-        self.known.iter().map(|(id, _)| id)
+        self.by_member.iter().map(|(id, _)| id)
     }
 
     /// Returns the pending suspicions with their current deadlines.
@@ -87,18 +87,18 @@ impl Suspicions {
         active: u32,
     ) -> impl Iterator<Item = Suspicion<'a>> + use<'a> {
         let tuning = *tuning;
-        self.known.iter().map(move |(id, known)| Suspicion {
+        self.by_member.iter().map(move |(id, known)| Suspicion {
             id,
-            ends_at: known.since + lasts(&tuning, active, known.confirmations),
+            ends_at: known.since + timeout_for_cluster(&tuning, active, known.confirmations),
             confirmations: known.confirmations as u32,
         })
     }
 
     /// Returns when the next suspicion times out.
     pub(crate) fn deadline(&self, tuning: &Tuning, active: u32) -> Option<Instant> {
-        let ends = self.oldest.iter().enumerate().filter_map(|(confirmations, oldest)| {
+        let ends = self.starts_by_confirmations.iter().enumerate().filter_map(|(confirmations, oldest)| {
             let (since, _) = oldest.first()?;
-            Some(*since + lasts(tuning, active, confirmations))
+            Some(*since + timeout_for_cluster(tuning, active, confirmations))
         });
         ends.min()
     }
@@ -107,9 +107,9 @@ impl Suspicions {
     /// suspected until their status changes.
     pub(crate) fn take_ended(&mut self, tuning: &Tuning, active: u32, now: Instant) -> Vec<NodeId> {
         let mut over = Vec::new();
-        for (confirmations, oldest) in self.oldest.iter_mut().enumerate() {
+        for (confirmations, oldest) in self.starts_by_confirmations.iter_mut().enumerate() {
             while let Some((since, _)) = oldest.first()
-                && now >= *since + lasts(tuning, active, confirmations)
+                && now >= *since + timeout_for_cluster(tuning, active, confirmations)
             {
                 over.extend(oldest.pop_first().map(|(_, id)| id));
             }
@@ -120,19 +120,19 @@ impl Suspicions {
 
     /// Extends all suspicions because this node was paused for `by` and could not have received a refutation.
     pub(crate) fn shift(&mut self, by: Duration, now: Instant) {
-        for (id, known) in core::mem::take(self).known {
-            self.keep(&id, Known { since: (known.since + by).min(now), ..known });
+        for (id, known) in core::mem::take(self).by_member {
+            self.insert(&id, SuspicionTimer { since: (known.since + by).min(now), ..known });
         }
     }
 
-    fn keep(&mut self, id: &NodeId, suspicion: Known) {
-        self.oldest[suspicion.confirmations].insert((suspicion.since, id.clone()));
-        self.known.insert(id.clone(), suspicion);
+    fn insert(&mut self, id: &NodeId, suspicion: SuspicionTimer) {
+        self.starts_by_confirmations[suspicion.confirmations].insert((suspicion.since, id.clone()));
+        self.by_member.insert(id.clone(), suspicion);
     }
 }
 
 /// Returns the timeout of a suspicion, measured from when this node learned of it.
-fn lasts(tuning: &Tuning, active: u32, confirmations: usize) -> Duration {
+fn timeout_for_cluster(tuning: &Tuning, active: u32, confirmations: usize) -> Duration {
     let others = active.saturating_sub(2) as usize;
     timeout(tuning, active, others, confirmations)
 }

@@ -85,7 +85,7 @@ impl Key {
     }
 
     /// Creates a key from a string that was validated before it was stored.
-    pub(crate) fn stored(key: &str) -> Self {
+    pub(crate) fn from_validated(key: &str) -> Self {
         Self(key.into())
     }
 

@@ -201,14 +201,18 @@ impl Seen {
                 joined.from.push(SeenRange { start: place.into(), runs });
             }
             let bounds = [Some(start), end].map(|bound| bound.filter(|bound| *bound > place));
-            next = [self.after(place), other.after(place)].into_iter().chain(bounds).flatten().min();
+            next = [self.next_range_start(place), other.next_range_start(place)]
+                .into_iter()
+                .chain(bounds)
+                .flatten()
+                .min();
         }
         joined.merge_equal_ranges();
         *self = joined;
     }
 
     /// Returns the start of the first key range that begins after the entry key `place`.
-    fn after(&self, place: &str) -> Option<&str> {
+    fn next_range_start(&self, place: &str) -> Option<&str> {
         let at = self.from.partition_point(|range| *range.start <= *place);
         self.from.get(at).map(|range| &*range.start)
     }
@@ -271,19 +275,19 @@ impl Seen {
 /// local index instead of the node name and generation, so it takes only eight bytes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Context {
-    writers: Vec<Known>,
+    writers: Vec<WriterState>,
     ids: BTreeMap<Writer, u32>,
     last_generations: BTreeMap<NodeId, u32>,
     hash: u64,
     /// The total number of writes seen.
     count: u64,
     /// The writers that `record` has updated since `pop_updated` returned them, if updates are tracked.
-    updated: Option<Vec<u32>>,
+    updated_writers: Option<Vec<u32>>,
 }
 
 /// The state that this replica keeps for one writer, that is, for one start of one node.
 #[derive(Debug, Clone)]
-pub(super) struct Known {
+pub(super) struct WriterState {
     /// The node name and generation.
     pub(super) writer: Writer,
     /// A hash of `writer`, which is the same on all replicas.
@@ -296,14 +300,14 @@ pub(super) struct Known {
     pub(super) seen_at: Instant,
     /// Whether a sync request has covered this writer only by a hash, instead of listing it, since `seen` was
     /// last updated.
-    pub(super) is_left_out: bool,
+    pub(super) is_omitted_from_request: bool,
     /// The highest sequence number of this writer whose tombstone may have been purged. A peer that is
     /// missing any write up to this number may have missed a delete, and so may still store the deleted
     /// value.
     pub(super) purged: u32,
 }
 
-impl Known {
+impl WriterState {
     /// Returns a hash of the writer ID and the sequence numbers seen from it, or 0 if none have been seen.
     pub(super) fn hash(&self) -> u64 {
         self.seen.hash(self.identity)
@@ -337,14 +341,14 @@ impl Context {
         let writer = writer.clone();
         let seen = NOTHING.clone();
         let seen_at = Instant::ZERO;
-        let is_left_out = false;
-        self.writers.push(Known {
+        let is_omitted_from_request = false;
+        self.writers.push(WriterState {
             writer,
             identity,
             is_last_generation,
             seen,
             seen_at,
-            is_left_out,
+            is_omitted_from_request,
             purged: 0,
         });
         self.ids.insert(self.writer(id).clone(), id);
@@ -362,7 +366,7 @@ impl Context {
     }
 
     /// Returns the state of the writer with the local index `id`.
-    pub(super) fn get(&self, id: u32) -> &Known {
+    pub(super) fn get(&self, id: u32) -> &WriterState {
         &self.writers[id as usize]
     }
 
@@ -372,7 +376,7 @@ impl Context {
     }
 
     /// Returns the local index and the state of every known writer.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Known)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &WriterState)> {
         (0..).zip(&self.writers)
     }
 
@@ -382,22 +386,22 @@ impl Context {
     }
 
     /// Records that a sync request does not list the writers with the local indexes `ids`.
-    pub(super) fn leave_out(&mut self, ids: &[u32]) {
-        ids.iter().for_each(|id| self.writers[*id as usize].is_left_out = true);
+    pub(super) fn mark_omitted_from_request(&mut self, ids: &[u32]) {
+        ids.iter().for_each(|id| self.writers[*id as usize].is_omitted_from_request = true);
     }
 
     /// Calls `record` to modify the sequence numbers seen from writer `id`, and updates the cached hash and
     /// write count. Returns `true` if a sync request has omitted this writer since the previous call for
     /// `id`.
     pub(super) fn record(&mut self, id: u32, now: Instant, record: impl FnOnce(&mut Seen)) -> bool {
-        if let Some(updated) = &mut self.updated
+        if let Some(updated) = &mut self.updated_writers
             && updated.last() != Some(&id)
         {
             updated.push(id);
         }
         let known = &mut self.writers[id as usize];
         known.seen_at = now;
-        let was_left_out = core::mem::take(&mut known.is_left_out);
+        let was_left_out = core::mem::take(&mut known.is_omitted_from_request);
         self.hash ^= known.hash();
         self.count -= known.seen.count();
         record(&mut known.seen);
@@ -408,17 +412,17 @@ impl Context {
 
     /// Starts to track which writers `record` updates. All known writers count as updated.
     pub(super) fn track_updates(&mut self) {
-        self.updated = Some((0..self.len()).collect());
+        self.updated_writers = Some((0..self.len()).collect());
     }
 
     /// Returns the local index of a writer that has been updated, and stops listing it.
     pub(super) fn pop_updated(&mut self) -> Option<u32> {
-        self.updated.as_mut()?.pop()
+        self.updated_writers.as_mut()?.pop()
     }
 
     /// Records that the tombstone `dot` has been purged from this store. Unlike `note_purged`, this also
     /// works for an unconfirmed write, whose sequence number is not in the causal context.
-    pub(super) fn note_forgotten(&mut self, dot: Dot) {
+    pub(super) fn note_tombstone_purged(&mut self, dot: Dot) {
         let purged = &mut self.writers[dot.writer as usize].purged;
         *purged = dot.sequence.max(*purged);
     }
@@ -426,7 +430,7 @@ impl Context {
     /// Records that the tombstones of writer `id` with sequence numbers up to `upto` may have been purged.
     /// `upto` is capped at the highest sequence number seen from that writer.
     pub(super) fn note_purged(&mut self, id: u32, upto: u32) {
-        let Known { purged, seen, .. } = &mut self.writers[id as usize];
+        let WriterState { purged, seen, .. } = &mut self.writers[id as usize];
         *purged = upto.min(seen.last()).max(*purged);
     }
 

@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 /// Returns the counter subtotal in `entry`, less any deleted amounts. Returns `None` if the entry has no
 /// increments that survive the deletes.
 pub(super) fn read(entry: &[Write]) -> Option<i64> {
-    let taken = taken(entry);
+    let taken = removed_amounts(entry);
     let shares = totals(entry).filter_map(|run| match find(&taken, run.start) {
         Some(taken) if taken.last >= run.last => None,
         Some(taken) => Some(Taken { last: 0, total: run.total.saturating_sub(taken.total), ..run }),
@@ -47,7 +47,7 @@ fn totals(entry: &[Write]) -> impl Iterator<Item = Taken> {
 ///
 /// If several deletes affect a series, only the delete that saw the latest increment counts. The increments
 /// of a series are sequential, so that delete also covers all earlier increments.
-fn taken(entry: &[Write]) -> Vec<Taken> {
+fn removed_amounts(entry: &[Write]) -> Vec<Taken> {
     let mut all = Vec::new();
     for write in entry {
         if let Content::Taken(taken) = &write.content {
@@ -82,7 +82,7 @@ fn find(runs: &[Taken], start: u32) -> Option<&Taken> {
 /// A series is omitted if none of its increments can still arrive. That is the case if its writer has started
 /// a later series, and `seen` contains all sequence numbers in between.
 pub(super) fn take(entry: &[Write], seen: &Runs) -> Content {
-    let mut all = taken(entry);
+    let mut all = removed_amounts(entry);
     all.extend(totals(entry));
     let all = latest(all);
     let is_over =

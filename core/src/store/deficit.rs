@@ -39,11 +39,11 @@ impl Store {
         now: Instant,
     ) -> Result<(Merged, Batch), InvalidDelta> {
         let page = delta.page.as_ref().filter(|page| page.asker == *self.writer());
-        let Some((page, asked)) = page.and_then(|page| Some((page, self.questions.find(page.number)?)))
+        let Some((page, request)) = page.and_then(|page| Some((page, self.sent_requests.find(page.number)?)))
         else {
             return Ok((self.merge_delta(delta, None, now)?, Batch::default()));
         };
-        let start = asked.start();
+        let start = request.start();
         let mut target = Vec::new();
         if let Some(inherited) = adopt
             && start.is_empty()

@@ -10,7 +10,7 @@
 use super::context::{Seen, WRITERS_MAX};
 use super::entry_key::Place;
 use super::runs::{Runs, SEQUENCE_MAX};
-use super::write::{Content, Dot, Sent, sorted};
+use super::write::{Content, Dot, WireWrite, sorted};
 use crate::base::record;
 use crate::id::Writer;
 use crate::ordered::Map;
@@ -51,7 +51,7 @@ pub(super) struct Rumor {
     pub(super) place: Place,
     /// The writes that no other write in this rumor supersedes.
     #[serde(with = "record::list")]
-    pub(super) writes: Vec<Sent>,
+    pub(super) writes: Vec<WireWrite>,
     /// IDs of writes that the rumor's `writes` supersede, and that the receiver marks as seen without having
     /// to receive them.
     pub(super) passed: Vec<Dot>,
@@ -162,7 +162,7 @@ impl Serialize for WriterContext {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum PageWrite {
     /// A write that the requester is missing.
-    Missed(#[serde(with = "record::one")] Sent),
+    Missed(#[serde(with = "record::one")] WireWrite),
     /// A write that the requester has already seen.
     Known(Dot),
 }
@@ -208,12 +208,12 @@ pub(super) mod read {
 pub const RESERVED_PREFIX: &str = "rumormill:";
 
 impl PageWrite {
-    pub(super) fn missed<'a>(&'a self, place: &'a Place) -> Option<(&'a Place, &'a Sent)> {
+    pub(super) fn missed<'a>(&'a self, place: &'a Place) -> Option<(&'a Place, &'a WireWrite)> {
         if let Self::Missed(sent) = self { Some((place, sent)) } else { None }
     }
 
     /// Returns the write if the requester is missing it.
-    pub(super) fn into_missed(self) -> Option<Sent> {
+    pub(super) fn into_missed(self) -> Option<WireWrite> {
         if let Self::Missed(sent) = self { Some(sent) } else { None }
     }
 
@@ -233,14 +233,14 @@ impl Rumor {
     }
 
     /// Returns the IDs of the writes that this rumor supersedes.
-    pub(super) fn gone(&self) -> Vec<Dot> {
+    pub(super) fn superseded_dots(&self) -> Vec<Dot> {
         self.passed.iter().chain(&self.replaced).copied().collect()
     }
 
     /// Coalesces `other` into this rumor. The two may have arrived in either order.
     pub(super) fn join(&mut self, other: Self) {
-        let gone_here = self.gone();
-        let gone_there = other.gone();
+        let gone_here = self.superseded_dots();
+        let gone_there = other.superseded_dots();
         let all: Vec<Dot> = self.dots().chain(other.dots()).collect();
         self.writes.retain(|write| !gone_there.contains(&write.dot));
         for write in other.writes {
@@ -283,7 +283,7 @@ impl Delta {
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(|sent| (&rumor.place, sent)));
         let entries = self.page.iter().flat_map(|page| &page.entries);
         let listed = entries.flat_map(|(place, item)| item.iter().filter_map(move |item| item.missed(place)));
-        rumors.chain(listed).filter_map(|(place, Sent { dot, content, .. })| {
+        rumors.chain(listed).filter_map(|(place, WireWrite { dot, content, .. })| {
             Some((self.writers.get(dot.writer as usize)?, dot.sequence, place, content))
         })
     }
@@ -407,7 +407,7 @@ impl Delta {
         let rumors =
             self.rumors.iter().flat_map(|rumor| rumor.writes.iter().map(move |sent| (&rumor.place, sent)));
         for (place, sent) in rumors.chain(item) {
-            if !place.holds(&sent.content) {
+            if !place.accepts_content(&sent.content) {
                 return Err(InvalidDelta("write does not match the kind of its entry"));
             }
         }
@@ -426,12 +426,12 @@ impl Delta {
 
 /// Builds the table of writer IDs for a delta (`Delta::writers`).
 #[derive(Debug, Default)]
-pub(super) struct Table {
+pub(super) struct WriterTable {
     pub(super) writers: Vec<Writer>,
     numbers: Map<u32, u32>,
 }
 
-impl Table {
+impl WriterTable {
     /// Returns the position of `writer` in the table, and appends `writer` if it is absent. `id` is the
     /// store's local index for `writer`.
     pub(super) fn number(&mut self, id: u32, writer: &Writer) -> u32 {
@@ -444,7 +444,7 @@ impl Table {
 }
 
 impl Place {
-    fn holds(&self, content: &Content) -> bool {
+    fn accepts_content(&self, content: &Content) -> bool {
         use crate::state::key::Kind;
         match content {
             Content::Deleted => true,

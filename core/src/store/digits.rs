@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 const DIGITS: usize = 15;
 
 /// Returns `true` if `text` may contain a number that would lose precision. False positives are possible.
-pub(super) fn may_lose_any(text: &str) -> bool {
+pub(super) fn may_lose_precision(text: &str) -> bool {
     let is_digit = |c: char| c.is_ascii_digit() || c == '.';
     text.split(|c| !is_digit(c)).any(|digits| digits.len() > DIGITS) || text.contains(['e', 'E'])
 }

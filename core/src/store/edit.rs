@@ -132,7 +132,7 @@ impl Store {
         // Adding an existing element is still a write, because it must win against a concurrent remove.
         let mut edit = self.begin(now);
         let replaced = self.dots(&place);
-        self.write(&mut edit, &place, Content::Element, self.ends(ttl), replaced);
+        self.write(&mut edit, &place, Content::Element, self.expiry_time(ttl), replaced);
         Ok((!was_in, self.finish(edit)))
     }
 
@@ -176,11 +176,11 @@ impl Store {
         });
         let (replaced, ends, start, total) = match standing {
             Some((write, start, total)) => {
-                (Vec::from([write.dot]), write.ends, start, total.checked_add(by).ok_or_else(overflow)?)
+                (Vec::from([write.dot]), write.expires_at, start, total.checked_add(by).ok_or_else(overflow)?)
             }
             None => {
                 let over = self.entry(&place).iter().filter(|write| write.content == Content::Deleted);
-                (over.map(|write| write.dot).collect(), self.ends(ttl), self.sequence + 1, by)
+                (over.map(|write| write.dot).collect(), self.expiry_time(ttl), self.sequence + 1, by)
             }
         };
         self.write(&mut edit, &place, Content::Total { start, total }, ends, replaced);
@@ -213,7 +213,7 @@ impl Store {
         });
         let mut edit = self.begin(now);
         if !losers.is_empty() {
-            let ends = self.forgotten_at(&Content::Deleted);
+            let ends = self.tombstone_purge_time(&Content::Deleted);
             self.write(&mut edit, &place, Content::Deleted, ends, losers);
         }
         self.finish(edit)
@@ -236,21 +236,21 @@ impl Store {
             self.check_kind(key, kind)?;
         }
         let mut edit = self.begin(now);
-        self.write(&mut edit, &place, Content::Value(value), self.ends(ttl), replaced);
+        self.write(&mut edit, &place, Content::Value(value), self.expiry_time(ttl), replaced);
         Ok(self.finish(edit))
     }
 
     /// Rewrites the value of the write `lost` under a new write ID, so that it replicates again. This
     /// restores a value that a peer has lost even though it was never deleted.
-    pub(super) fn write_again(&mut self, place: &Place, lost: Dot) -> Option<Rumor> {
+    pub(super) fn rewrite_lost_value(&mut self, place: &Place, lost: Dot) -> Option<Rumor> {
         let write = self.entry(place).iter().find(|write| write.dot == lost)?.clone();
         // Do not restore tombstones or values with a TTL. The peer may have purged or expired them normally.
-        if write.content.is_delete() || write.ends != NEVER {
+        if write.content.is_delete() || write.expires_at != NEVER {
             return None;
         }
         let mut edit = Edit::default();
-        self.write(&mut edit, place, write.content, write.ends, Vec::from([lost]));
-        self.repair.mended += 1;
+        self.write(&mut edit, place, write.content, write.expires_at, Vec::from([lost]));
+        self.repair.restored_count += 1;
         edit.rumors.pop()
     }
 
@@ -261,10 +261,10 @@ impl Store {
 
     fn finish(&mut self, edit: Edit) -> Merged {
         let Edit { rumors, merged, .. } = edit;
-        Merged { news: self.news(rumors), ..merged }
+        Merged { news: self.pack_rumors(rumors), ..merged }
     }
 
-    fn ends(&self, ttl: Option<Duration>) -> Instant {
+    fn expiry_time(&self, ttl: Option<Duration>) -> Instant {
         ttl.map_or(NEVER, |ttl| self.now + ttl)
     }
 
@@ -280,7 +280,7 @@ impl Store {
             }
             _ => Content::Deleted,
         };
-        let ends = self.forgotten_at(&content);
+        let ends = self.tombstone_purge_time(&content);
         self.write(edit, place, content, ends, self.dots(place));
     }
 
@@ -288,7 +288,7 @@ impl Store {
     /// broadcast. Each acknowledgement replaces a long-lived counter tombstone with an ordinary tombstone.
     pub(super) fn confirm(&mut self, merged: &mut Merged) -> Vec<Rumor> {
         let mut edit = Edit::default();
-        for place in core::mem::take(&mut self.unconfirmed) {
+        for place in core::mem::take(&mut self.deleted_subtotals) {
             let entry = self.entry(&place);
             let is_noted = entry.iter().any(|write| matches!(write.content, Content::Taken(_)));
             if is_noted && counter::read(entry).is_none() {
@@ -323,13 +323,13 @@ impl Store {
         } else {
             Hlc::default()
         };
-        let write = Write { dot, stamp, ends, content };
+        let write = Write { dot, stamp, expires_at: ends, content };
         let rumor = self.rumor(place, &write, &replaced);
         self.report_receipt(dot, Some(place), stamp, ChangeSource::Local);
         self.recording.source = ChangeSource::Local;
-        edit.merged.changes.extend(self.change(place, &replaced, Vec::from([write])));
+        edit.merged.changes.extend(self.change_entry(place, &replaced, Vec::from([write])));
         self.note_own(place, &rumor.writes[0]);
-        self.see_passed();
+        self.mark_removed_as_seen();
         edit.rumors.push(rumor);
     }
 
@@ -346,8 +346,8 @@ impl Store {
         let writer = self.next_writer(&self.writer().clone());
         self.own = self.context.id(&writer);
         self.sequence = 0;
-        if !self.doubt.is_own_open() {
-            self.doubt.begin(self.own, 1);
+        if !self.unconfirmed.is_own_open() {
+            self.unconfirmed.begin(self.own, 1);
         }
     }
 

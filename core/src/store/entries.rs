@@ -115,7 +115,7 @@ impl Entries {
     /// Sets the expiry time of the write `dot`. Returns the previous time, or `None` if the write is not stored.
     pub(super) fn set_expiry(&mut self, dot: Dot, ends: Instant) -> Option<Instant> {
         let slot = self.slot_of(dot)?;
-        self.slots[slot].writes.find_mut(dot).map(|write| mem::replace(&mut write.ends, ends))
+        self.slots[slot].writes.find_mut(dot).map(|write| mem::replace(&mut write.expires_at, ends))
     }
 
     /// Removes the writes whose IDs are in `gone` from the entry at `place`, and adds the writes in `more`.

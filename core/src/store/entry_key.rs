@@ -88,23 +88,23 @@ impl Place {
 
     /// Returns the user's key.
     pub fn key(&self) -> &str {
-        &self.as_str()[..self.zero()]
+        &self.as_str()[..self.separator_index()]
     }
 
     /// Returns the prefix that all entry keys of the same key and kind share.
     pub(super) fn group(&self) -> &str {
-        &self.as_str()[..self.zero() + 2]
+        &self.as_str()[..self.separator_index() + 2]
     }
 
     /// Returns the suffix after the key and kind: the encoded element for a set, or the writer ID for a
     /// counter.
     pub(super) fn part(&self) -> &str {
-        &self.as_str()[self.zero() + 2..]
+        &self.as_str()[self.separator_index() + 2..]
     }
 
     /// Returns the kind of value that the entry stores.
     pub fn kind(&self) -> Kind {
-        Kind::ALL[usize::from(self.as_bytes()[self.zero() + 1] - b'0')]
+        Kind::ALL[usize::from(self.as_bytes()[self.separator_index() + 1] - b'0')]
     }
 
     /// Returns the set element that the entry key encodes, or `None` if it does not encode one.
@@ -118,7 +118,7 @@ impl Place {
         digits.chunks(2).map(byte).collect::<Option<Vec<u8>>>().map(|bytes| Value::Bytes(bytes.into()))
     }
 
-    fn zero(&self) -> usize {
+    fn separator_index(&self) -> usize {
         self.as_bytes().iter().position(|byte| *byte == 0).expect("entry key has a separator")
     }
 }

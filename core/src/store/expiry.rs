@@ -24,29 +24,29 @@ use alloc::vec::Vec;
 impl Store {
     /// Returns the next time at which a value expires, a tombstone can be purged, or the store stops waiting
     /// for a peer to confirm its writes or expiry times.
-    pub(super) fn ends_at(&self) -> Option<Instant> {
-        let next = [self.expiring.first(), self.deletes.first(), self.taken.first()];
-        let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.doubt.deadline());
+    pub(super) fn expiry_deadline(&self) -> Option<Instant> {
+        let next = [self.expiring.first(), self.tombstones.first(), self.counter_tombstones.first()];
+        let next = next.into_iter().flatten().map(|(at, _)| *at).chain(self.unconfirmed.deadline());
         if self.surplus_tombstone().is_some() { Some(self.now) } else { next.min() }
     }
 
     /// Returns the oldest tombstone if tombstones outnumber values by more than `Limits::deletes`.
     fn surplus_tombstone(&self) -> Option<Dot> {
-        let values = self.entries.write_count() - self.deletes.len() - self.taken.len();
-        if self.deletes.len() <= values + self.limits.deletes as usize {
+        let values = self.entries.write_count() - self.tombstones.len() - self.counter_tombstones.len();
+        if self.tombstones.len() <= values + self.limits.deletes as usize {
             return None;
         }
-        self.deletes.first().map(|(_, dot)| *dot)
+        self.tombstones.first().map(|(_, dot)| *dot)
     }
 
     /// Expires values and purges tombstones that are due, and returns the changes that readers can see.
     ///
-    /// One call processes at most `Limits::ended_at_once` writes. If more are due, `ends_at` returns a time
+    /// One call processes at most `Limits::ended_at_once` writes. If more are due, `expiry_deadline` returns a time
     /// that has already passed, so the caller calls this function again.
     pub(super) fn expire_until(&mut self, now: Instant) -> Vec<Change> {
         self.advance_time(now);
         let mut changes = Vec::new();
-        if self.doubt.is_open() {
+        if self.unconfirmed.is_open() {
             self.settle_due(&mut changes);
         }
         for _ in 0..self.limits.ended_at_once {
@@ -54,9 +54,9 @@ impl Store {
                 all.first().filter(|(at, _)| *at <= self.now).map(|(_, dot)| *dot)
             };
             if let Some(dot) = due(&self.expiring) {
-                changes.extend(self.end(dot));
+                changes.extend(self.expire_write(dot));
             } else if let Some(dot) =
-                due(&self.deletes).or_else(|| due(&self.taken)).or(self.surplus_tombstone())
+                due(&self.tombstones).or_else(|| due(&self.counter_tombstones)).or(self.surplus_tombstone())
             {
                 self.purge(dot);
             } else {
@@ -70,13 +70,13 @@ impl Store {
     ///
     /// Unlike a deleted counter, an expired counter needs no record of the removed amount. A delayed
     /// increment has the same expiry time as the total that it continues, so it expires too.
-    pub(super) fn end(&mut self, dot: Dot) -> Option<Change> {
+    pub(super) fn expire_write(&mut self, dot: Dot) -> Option<Change> {
         let (place, write) = self.find(dot)?;
         let content = Content::Deleted;
-        let ends = self.forgotten_at(&content);
-        let change = self.change_by(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
-        self.change(&place, &[], Vec::from([Write { ends, content, ..write }]));
-        self.see_passed();
+        let ends = self.tombstone_purge_time(&content);
+        let change = self.change_entry_with_cause(&place, &[dot], Vec::new(), ChangeCause::Expiry, None);
+        self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, content, ..write }]));
+        self.mark_removed_as_seen();
         change
     }
 
@@ -87,16 +87,16 @@ impl Store {
     /// stored writes, from which the deleted write is absent.
     pub(super) fn purge(&mut self, dot: Dot) {
         let Some((place, write)) = self.find(dot) else { return };
-        self.change(&place, &[dot], Vec::new());
+        self.change_entry(&place, &[dot], Vec::new());
         if let Content::Taken(taken) = &write.content
             && counter::is_needed(taken, self.entry(&place))
         {
-            let ends = self.forgotten_at(&write.content);
-            self.change(&place, &[], Vec::from([Write { ends, ..write }]));
+            let ends = self.tombstone_purge_time(&write.content);
+            self.change_entry(&place, &[], Vec::from([Write { expires_at: ends, ..write }]));
             return;
         }
         self.unsaved.note_writer(dot.writer);
-        self.context.note_forgotten(dot);
+        self.context.note_tombstone_purged(dot);
     }
 
     pub(super) fn find(&self, dot: Dot) -> Option<(Place, Write)> {

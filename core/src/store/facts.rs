@@ -80,20 +80,20 @@ impl FactRecord {
 
 /// The latest facts of one store.
 #[derive(Debug, Clone)]
-pub(super) struct Ledger {
+pub(super) struct FactLog {
     records: VecDeque<FactRecord>,
     capacity: usize,
     /// The number of facts that have been recorded, including evicted ones.
     count: u64,
     /// The number of facts whose sender has been filled in.
-    attributed: u64,
+    attributed_count: u64,
     /// The time of the latest evicted fact.
     evicted_at: Option<Instant>,
     /// The sequence numbers that have been reported as applied, by local writer index.
-    reported: Vec<Runs>,
+    reported_sequences: Vec<Runs>,
 }
 
-impl Ledger {
+impl FactLog {
     fn push(&mut self, at: Instant, fact: Fact) {
         if self.records.len() >= self.capacity {
             self.evicted_at = self.records.pop_front().map(|record| record.at);
@@ -125,35 +125,42 @@ impl Store {
         self.advance_time(now);
         let records = VecDeque::new();
         let reported = Vec::new();
-        let ledger = Ledger { records, capacity, count: 0, attributed: 0, evicted_at: None, reported };
-        self.ledger = Some(Box::new(ledger));
+        let fact_log = FactLog {
+            records,
+            capacity,
+            count: 0,
+            attributed_count: 0,
+            evicted_at: None,
+            reported_sequences: reported,
+        };
+        self.fact_log = Some(Box::new(fact_log));
         self.context.track_updates();
         self.attribute_facts(None);
     }
 
     /// Returns the number of facts that have been recorded, including those that were evicted.
     pub fn fact_count(&self) -> u64 {
-        self.ledger.as_ref().map_or(0, |ledger| ledger.count)
+        self.fact_log.as_ref().map_or(0, |fact_log| fact_log.count)
     }
 
     /// Returns the retained facts that were recorded after the first `count` facts, oldest first.
     ///
     /// A store records facts only after [`Engine::record_facts`](crate::Engine::record_facts).
     pub fn facts_after(&self, count: u64) -> impl Iterator<Item = &FactRecord> {
-        self.ledger.iter().flat_map(move |ledger| ledger.records.range(ledger.position(count)..))
+        self.fact_log.iter().flat_map(move |fact_log| fact_log.records.range(fact_log.position(count)..))
     }
 
     /// Returns the time of the latest evicted fact, or `None` if all facts are retained.
     pub fn facts_evicted_at(&self) -> Option<Instant> {
-        self.ledger.as_ref()?.evicted_at
+        self.fact_log.as_ref()?.evicted_at
     }
 
     /// Records a visible change. `attribute_facts` fills in its sender.
     pub(super) fn record_change(&mut self, change: &Change, cause: ChangeCause, dot: Option<Dot>) {
         let at = self.unix(self.now);
-        let Some(ledger) = &mut self.ledger else { return };
+        let Some(fact_log) = &mut self.fact_log else { return };
         let write = dot.map(|dot| (self.context.writer(dot.writer).clone(), dot.sequence));
-        ledger
+        fact_log
             .push(at, Fact::Changed { key: change.key.clone(), kind: change.kind, cause, write, from: None });
     }
 
@@ -161,22 +168,22 @@ impl Store {
     /// and records the growth of the causal context.
     pub(super) fn attribute_facts(&mut self, sender: Option<&NodeId>) {
         let at = self.unix(self.now);
-        let Some(ledger) = &mut self.ledger else { return };
-        for record in ledger.records.range_mut(ledger.position(ledger.attributed)..) {
+        let Some(fact_log) = &mut self.fact_log else { return };
+        for record in fact_log.records.range_mut(fact_log.position(fact_log.attributed_count)..) {
             if let Fact::Changed { from, .. } = &mut record.fact {
                 *from = sender.cloned();
             }
         }
-        ledger.reported.resize(self.context.len() as usize, Runs::EMPTY);
+        fact_log.reported_sequences.resize(self.context.len() as usize, Runs::EMPTY);
         while let Some(id) = self.context.pop_updated() {
             let known = self.context.get(id);
-            let added = known.seen.everywhere_without(&ledger.reported[id as usize]);
-            ledger.reported[id as usize].join(&added);
+            let added = known.seen.everywhere_without(&fact_log.reported_sequences[id as usize]);
+            fact_log.reported_sequences[id as usize].join(&added);
             for (first, last) in added.iter() {
                 let from = if id == self.own { None } else { sender.cloned() };
-                ledger.push(at, Fact::Applied { writer: known.writer.clone(), first, last, from });
+                fact_log.push(at, Fact::Applied { writer: known.writer.clone(), first, last, from });
             }
         }
-        ledger.attributed = ledger.count;
+        fact_log.attributed_count = fact_log.count;
     }
 }

@@ -89,13 +89,13 @@ impl Store {
     ///
     /// Tombstones that can be collected early are counted by [`tombstone_memory`](Self::tombstone_memory) instead.
     pub fn memory(&self) -> usize {
-        let expiring = self.expiring.len() + self.taken.len();
+        let expiring = self.expiring.len() + self.counter_tombstones.len();
         self.memory.live + expiring * EXPIRY_BYTES + self.context.len() as usize * WRITER_BYTES
     }
 
     /// Returns the estimated heap memory of the tombstones that can be collected early, in bytes.
     pub fn tombstone_memory(&self) -> usize {
-        self.memory.tombstones + self.deletes.len() * EXPIRY_BYTES
+        self.memory.tombstones + self.tombstones.len() * EXPIRY_BYTES
     }
 
     /// Makes the store collect its oldest tombstones early when they do not fit into `bytes` together with
@@ -125,7 +125,7 @@ impl Store {
         if self.tombstone_memory() <= allowed {
             return None;
         }
-        self.deletes.first().map(|(_, dot)| *dot)
+        self.tombstones.first().map(|(_, dot)| *dot)
     }
 
     /// Purges the oldest tombstones while tombstones use more memory than allowed, up to

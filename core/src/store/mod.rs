@@ -20,7 +20,7 @@
 //!
 //! 1. A write is stored under exactly one entry key, once.
 //! 2. The index by write ID maps exactly the live writes to their entry keys, and entry keys are in order.
-//! 3. `expiring` contains exactly the values with a TTL, `deletes` the tombstones, and `taken` the counter
+//! 3. `expiring` contains exactly the values with a TTL, `tombstones` the tombstones, and `counter_tombstones` the counter
 //!    tombstones, each with its expiry time.
 //! 4. Every live write is in the causal context or is unconfirmed.
 //! 5. `groups`, `len`, `bytes` and `contents` match the entries, and no entry is empty.
@@ -89,13 +89,13 @@ use context::Context;
 use deficit::Deficit;
 use dependencies::Removals;
 use entries::Entries;
-use facts::Ledger;
+use facts::FactLog;
 use memory::Memory;
 use recorder::Recording;
 use repair::Repair;
 use rumors::Rumors;
 use save::Unsaved;
-use sync_request::Questions;
+use sync_request::SentRequests;
 use unconfirmed::Unconfirmed;
 use write::{Dot, NEVER, Write};
 
@@ -147,13 +147,13 @@ pub struct Store {
     /// Values with a TTL, ordered by expiry time.
     expiring: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones, ordered by the time at which they may be collected.
-    deletes: Shared<BTreeSet<(Instant, Dot)>>,
+    tombstones: Shared<BTreeSet<(Instant, Dot)>>,
     /// Tombstones of deleted counters, ordered by the time at which they may be collected. Unlike ordinary
     /// tombstones, they must not be collected early.
-    taken: Shared<BTreeSet<(Instant, Dot)>>,
+    counter_tombstones: Shared<BTreeSet<(Instant, Dot)>>,
     /// Entry keys of this node's counter subtotals that a peer has deleted. `Store::confirm` acknowledges
     /// these deletes after the current message has been merged.
-    unconfirmed: Vec<Place>,
+    deleted_subtotals: Vec<Place>,
     /// The element count of each set and the sum of each counter, by entry key prefix.
     groups: Shared<BTreeMap<Arc<str>, Group>>,
     /// Number of values that are visible to reads. A whole set or counter counts as one value.
@@ -165,14 +165,14 @@ pub struct Store {
     contents: StateHash,
     rumors: Rumors,
     recording: Recording,
-    questions: Questions,
+    sent_requests: SentRequests,
     repair: Repair,
     deficit: Deficit,
     removals: Removals,
     unsaved: Unsaved,
-    doubt: Unconfirmed,
+    unconfirmed: Unconfirmed,
     /// The recent facts, if they are recorded.
-    ledger: Option<Box<Ledger>>,
+    fact_log: Option<Box<FactLog>>,
 }
 
 /// Cached totals of one counter or set. Each set element and each writer's counter subtotal is a separate
@@ -219,8 +219,8 @@ impl Store {
     pub fn with_limits(writer: Writer, limits: Limits) -> Self {
         let mut context = Context::default();
         let own = context.id(&writer);
-        let mut doubt = Unconfirmed::default();
-        doubt.begin(own, 1);
+        let mut unconfirmed = Unconfirmed::default();
+        unconfirmed.begin(own, 1);
         Self {
             limits,
             own,
@@ -231,9 +231,9 @@ impl Store {
             context: Shared::new(context),
             entries: Shared::default(),
             expiring: Shared::default(),
-            deletes: Shared::default(),
-            taken: Shared::default(),
-            unconfirmed: Vec::new(),
+            tombstones: Shared::default(),
+            counter_tombstones: Shared::default(),
+            deleted_subtotals: Vec::new(),
             groups: Shared::default(),
             len: 0,
             bytes: 0,
@@ -241,13 +241,13 @@ impl Store {
             contents: StateHash::default(),
             rumors: Rumors::default(),
             recording: Recording::default(),
-            questions: Questions::default(),
+            sent_requests: SentRequests::default(),
             repair: Repair::default(),
             deficit: Deficit::default(),
             removals: Removals::default(),
             unsaved: Unsaved::default(),
-            doubt,
-            ledger: None,
+            unconfirmed,
+            fact_log: None,
         }
     }
 
@@ -267,7 +267,7 @@ impl Store {
 
     /// Returns the number of tombstones.
     pub fn deletes(&self) -> usize {
-        self.deletes.len() + self.taken.len()
+        self.tombstones.len() + self.counter_tombstones.len()
     }
 
     /// Converts a monotonic instant to Unix time, using the current offset of the system clock.
@@ -284,7 +284,7 @@ impl Store {
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
         let by = core::mem::replace(&mut self.unix_ahead, ahead).abs_diff(ahead);
         self.report_clock_step();
-        self.follow_clock();
+        self.recompute_expiries();
         if by >= CLOCK_STEP_MIN.as_micros() {
             // Expiry times are stored on disk as system time, so the clock jump has made them wrong. Mark
             // every value with a TTL to be saved again.
@@ -306,13 +306,13 @@ impl Store {
     /// Updates the entry at `place`: removes the writes whose IDs are in `gone`, and adds the writes in
     /// `more`. No write may be in both lists. Every addition or removal of a stored write goes through this
     /// function.
-    fn change(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
+    fn change_entry(&mut self, place: &Place, gone: &[Dot], more: Vec<Write>) -> Option<Change> {
         let (cause, causing_write) = facts::cause_of(&more);
-        self.change_by(place, gone, more, cause, causing_write)
+        self.change_entry_with_cause(place, gone, more, cause, causing_write)
     }
 
     /// Like `change`, with the cause that the facts report.
-    fn change_by(
+    fn change_entry_with_cause(
         &mut self,
         place: &Place,
         gone: &[Dot],
@@ -340,19 +340,25 @@ impl Store {
         if before == after {
             return None;
         }
-        let change = Change { key: Key::stored(place.key()), kind };
+        let change = Change { key: Key::from_validated(place.key()), kind };
         self.record_change(&change, cause, causing_write);
         Some(change)
     }
 
-    /// Filters the received writes in `came`, keeping those that may be stored under the entry key `place`.
+    /// Filters the writes in `received`, keeping those that may be stored under the entry key `place`.
     ///
     /// A write ID (dot) can belong to only one entry. If a faulty peer uses the same dot in two entries, the
     /// entry with the smaller key keeps the write, so that all replicas make the same choice.
-    fn claim<W>(&mut self, place: &Place, came: &mut Vec<W>, dot: fn(&W) -> Dot, changes: &mut Vec<Change>) {
-        let are_several = came.len() > 1;
+    fn resolve_dot_conflicts<W>(
+        &mut self,
+        place: &Place,
+        received: &mut Vec<W>,
+        dot: fn(&W) -> Dot,
+        changes: &mut Vec<Change>,
+    ) {
+        let are_several = received.len() > 1;
         let mut met = BTreeSet::new();
-        came.retain(|write| {
+        received.retain(|write| {
             let dot = dot(write);
             match self.entries.place_of(dot).cloned() {
                 None => !are_several || met.insert(dot),
@@ -362,10 +368,10 @@ impl Store {
                         // Two entries use the same write ID, and both may already be on disk. Mark the entry
                         // with the larger key as changed, so that the next save removes its copy of the
                         // write.
-                        self.unsaved.note_always(if is_lesser { &other } else { place });
+                        self.unsaved.mark_unsaved(if is_lesser { &other } else { place });
                     }
                     if is_lesser {
-                        changes.extend(self.change(&other, &[dot], Vec::new()));
+                        changes.extend(self.change_entry(&other, &[dot], Vec::new()));
                         met.insert(dot);
                     }
                     is_lesser
@@ -378,17 +384,17 @@ impl Store {
         self.bytes += write.size_at(place);
         self.memory.add(place, write);
         if let Content::Taken(_) = write.content {
-            self.taken.insert((write.ends, write.dot));
+            self.counter_tombstones.insert((write.expires_at, write.dot));
         } else if write.content.is_delete() {
-            self.deletes.insert((write.ends, write.dot));
-        } else if write.ends != NEVER {
-            self.expiring.insert((write.ends, write.dot));
+            self.tombstones.insert((write.expires_at, write.dot));
+        } else if write.expires_at != NEVER {
+            self.expiring.insert((write.expires_at, write.dot));
         }
         self.toggle_contents(place, write);
     }
 
     fn toggle_contents(&mut self, place: &Place, write: &Write) {
-        if !write.content.is_delete() && write.ends == NEVER {
+        if !write.content.is_delete() && write.expires_at == NEVER {
             self.contents.toggle(part(place.as_str(), &[self.context.hash_dot(write.dot)]));
         }
     }
@@ -397,12 +403,12 @@ impl Store {
         self.bytes -= write.size_at(place);
         self.memory.remove(place, write);
         if let Content::Taken(_) = write.content {
-            self.taken.remove(&(write.ends, write.dot));
+            self.counter_tombstones.remove(&(write.expires_at, write.dot));
         } else if write.content.is_delete() {
-            self.deletes.remove(&(write.ends, write.dot));
-        } else if write.ends != NEVER {
-            self.expiring.remove(&(write.ends, write.dot));
-            self.doubt.forget(write.dot);
+            self.tombstones.remove(&(write.expires_at, write.dot));
+        } else if write.expires_at != NEVER {
+            self.expiring.remove(&(write.expires_at, write.dot));
+            self.unconfirmed.forget(write.dot);
         }
         self.toggle_contents(place, write);
     }
@@ -460,11 +466,11 @@ impl State for Store {
     }
 
     fn delta(&self, theirs: &Question, now: Instant) -> Option<Part<Delta>> {
-        self.answer(theirs, now)
+        self.next_repair_batch(theirs, now)
     }
 
     fn lacking(&self, theirs: Option<&Question>, with_deletes: bool) -> u64 {
-        self.count_lacking(theirs, with_deletes)
+        self.count_missing_values(theirs, with_deletes)
     }
 
     fn merge(&mut self, delta: Delta, only: Option<&Writer>, now: Instant) -> Result<Merged, InvalidDelta> {
@@ -550,11 +556,11 @@ impl State for Store {
     }
 
     fn may_tell(&self) -> bool {
-        !self.doubt.is_own_open()
+        !self.unconfirmed.is_own_open()
     }
 
     fn deadline(&self) -> Option<Instant> {
-        if self.excess_tombstone().is_some() { Some(self.now) } else { self.ends_at() }
+        if self.excess_tombstone().is_some() { Some(self.now) } else { self.expiry_deadline() }
     }
 
     fn expire(&mut self, now: Instant) -> Vec<Change> {

@@ -93,7 +93,7 @@ pub(super) fn visible_value(kind: Kind, entry: &[Write], context: &Context) -> V
     match kind {
         Kind::Register => match latest(entry, context) {
             Some((write, _)) => {
-                VisibleValue { has_ttl: write.ends != NEVER, ..one(Some(context.hash_dot(write.dot))) }
+                VisibleValue { has_ttl: write.expires_at != NEVER, ..one(Some(context.hash_dot(write.dot))) }
             }
             None => VisibleValue::default(),
         },
@@ -171,7 +171,10 @@ impl Store {
         firsts.map(|(place, entry)| {
             // This test is much cheaper than a read.
             let is_visible = self.is_visible(place, entry);
-            (Key::stored(place.key()), if is_visible { self.read(place.key(), place.kind()) } else { None })
+            (
+                Key::from_validated(place.key()),
+                if is_visible { self.read(place.key(), place.kind()) } else { None },
+            )
         })
     }
 
@@ -195,7 +198,7 @@ impl Store {
     pub fn has_seen(&self, writer: &Writer, sequence: u32, place: &Place) -> bool {
         self.context.find(writer).is_some_and(|writer| {
             let dot = Dot { writer, sequence };
-            self.context.contains(dot, place) || self.doubt.contains(dot)
+            self.context.contains(dot, place) || self.unconfirmed.contains(dot)
         })
     }
 
@@ -217,7 +220,7 @@ impl Store {
     /// A non-zero result indicates a bug or memory corruption.
     #[doc(alias = "restored")]
     pub fn mended(&self) -> u64 {
-        self.repair.mended
+        self.repair.restored_count
     }
 
     /// Returns the highest sequence number of `writer` whose tombstone may have been purged from this store.
@@ -228,8 +231,8 @@ impl Store {
 
     /// Counts the values for which the sender of `question` is missing a write, or all values if `question`
     /// is `None`. Tombstones count only if `with_deletes` is set.
-    pub(super) fn count_lacking(&self, question: Option<&Question>, with_deletes: bool) -> u64 {
-        let theirs = question.map(|question| self.theirs(question));
+    pub(super) fn count_missing_values(&self, question: Option<&Question>, with_deletes: bool) -> u64 {
+        let theirs = question.map(|question| self.requester_context(question));
         let lacks = |place: &Place, write: &Write| {
             let has = |theirs: &RequesterContext<'_>| {
                 let seen = theirs.seen.get(&write.dot.writer);
@@ -320,7 +323,8 @@ impl Store {
             Kind::Register => {
                 let (_, entry) = self.parts(key, kind).next()?;
                 let (write, value) = latest(entry, &self.context)?;
-                let expires = Some(write.ends).filter(|ends| *ends != NEVER).map(|ends| self.unix(ends));
+                let expires =
+                    Some(write.expires_at).filter(|ends| *ends != NEVER).map(|ends| self.unix(ends));
                 Some(Reading::Register { value, stamp: write.stamp, author: author(write), expires })
             }
             Kind::Counter => {

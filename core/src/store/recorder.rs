@@ -78,7 +78,7 @@ impl<'a> RegisterWrite<'a> {
             sequence: write.dot.sequence,
             stamp_us: write.stamp.0,
             value,
-            expires: value.is_some() && write.ends != NEVER,
+            expires: value.is_some() && write.expires_at != NEVER,
         }
     }
 }
@@ -308,7 +308,7 @@ impl Store {
     /// Reports a write that is about to be marked as seen.
     pub(super) fn report_receipt(&self, dot: Dot, place: Option<&Place>, stamp: Hlc, source: ChangeSource) {
         let Some(recorder) = &self.recording.recorder else { return };
-        if source != ChangeSource::Local && self.doubt.contains(dot) {
+        if source != ChangeSource::Local && self.unconfirmed.contains(dot) {
             return;
         }
         let known = self.context.get(dot.writer);
@@ -377,7 +377,7 @@ impl Store {
     pub(super) fn notes_for(&self, delta: &Delta, question: Option<&Question>) -> Vec<u8> {
         let Some(recorder) = &self.recording.recorder else { return Vec::new() };
         let listed = delta.page.as_ref().filter(|page| page.others.is_some()).zip(question);
-        let theirs = question.map(|question| self.theirs(question));
+        let theirs = question.map(|question| self.requester_context(question));
         let is_missing = |key: &Key, writer: &Writer, sequence| {
             let seen =
                 self.context.find(writer).zip(theirs.as_ref()).and_then(|(id, theirs)| theirs.seen.get(&id));

@@ -41,11 +41,11 @@
 //! context but not in that list, and removes it.
 
 use super::context::{NOTHING, Seen};
-use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, Table, WriterContext};
+use super::delta::{Delta, ENTRIES_MAX, Page, PageWrite, Question, Rumor, WriterContext, WriterTable};
 use super::entry_key::Place;
 use super::recorder::{ChangeSource, KeyRange};
 use super::runs::Runs;
-use super::write::{Dot, NEVER, Sent, Write, sorted};
+use super::write::{Dot, NEVER, WireWrite, Write, sorted};
 use super::{Merged, Store};
 use crate::ordered::{Map, Set};
 use crate::sort::sort;
@@ -62,16 +62,16 @@ pub(super) struct Repair {
     /// The entry key at which the next request starts. Empty for the start of the store.
     pub(super) cursor: Arc<str>,
     /// Whether the current repair restores values that were lost through corruption. See [`Page::mends`].
-    pub(super) mends: bool,
+    pub(super) restores_lost_values: bool,
     /// The number of values that were written again because a peer had lost them.
-    pub(super) mended: u64,
+    pub(super) restored_count: u64,
 }
 
 /// Sets of sequence numbers by local writer index. Usually these identify the writes that the sender of a
 /// sync request is missing.
-type Lacking = Map<u32, Runs>;
+type SequencesByWriter = Map<u32, Runs>;
 
-fn lacks(lacking: &Lacking, dot: Dot) -> bool {
+fn contains_dot(lacking: &SequencesByWriter, dot: Dot) -> bool {
     lacking.get(&dot.writer).is_some_and(|runs| runs.contains(dot.sequence))
 }
 
@@ -93,13 +93,13 @@ impl Store {
     ///
     /// Returns `None` if the hashes in the request are not enough to determine which writes are missing. The
     /// caller then responds with this store's own sync request, which lists the writers in question.
-    pub(super) fn answer(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
+    pub(super) fn next_repair_batch(&self, question: &Question, now: Instant) -> Option<Part<Delta>> {
         let start = &*question.start;
-        let theirs = self.theirs(question);
-        if theirs.is_unclear {
+        let theirs = self.requester_context(question);
+        if theirs.has_unexplained_difference {
             return None;
         }
-        let mut lacking = Lacking::new();
+        let mut lacking = SequencesByWriter::new();
         let mut differing = Vec::new();
         let mut may_lack_purged = false;
         for (id, seen) in theirs.seen {
@@ -114,7 +114,7 @@ impl Store {
             lacking.insert(id, missed);
             differing.push(id);
         }
-        let mends = self.is_defective(question, differing.is_empty() && !theirs.is_ahead);
+        let mends = self.indicates_corruption(question, differing.is_empty() && !theirs.is_ahead);
         let mut page = Page {
             asker: question.asker.clone(),
             number: question.number,
@@ -125,9 +125,9 @@ impl Store {
             entries: Vec::new(),
             others: (may_lack_purged || mends).then(Vec::new),
             mends,
-            doubts_ends: self.doubt.is_expiry_open(),
+            doubts_ends: self.unconfirmed.is_expiry_open(),
         };
-        self.fill(&mut page, start, &lacking, 32 * differing.len(), now);
+        self.fill_page(&mut page, start, &lacking, 32 * differing.len(), now);
         // The first batch carries the causal context for all keys, not only for its own key range. A starting
         // node uses it to learn which writes its first sync must deliver.
         let end = if start.is_empty() { None } else { page.end.clone() };
@@ -138,17 +138,24 @@ impl Store {
         };
         page.context = differing.into_iter().map(context).collect();
         let item = page.entries.iter().flat_map(|(_, item)| item).map(PageWrite::dot);
-        let writes = item.filter(|dot| lacks(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
+        let writes = item.filter(|dot| contains_dot(&lacking, *dot)).map(|dot| self.write_id(dot)).collect();
         Some(Part { delta: self.address(page, question), writes })
     }
 
     /// Adds the entries that contain a write in `lacking` to `page`, in key order from `start`. If a size or
     /// scan limit is reached, stops and sets `page.end`.
-    fn fill(&self, page: &mut Page, start: &str, lacking: &Lacking, context_bytes: usize, now: Instant) {
+    fn fill_page(
+        &self,
+        page: &mut Page,
+        start: &str,
+        lacking: &SequencesByWriter,
+        context_bytes: usize,
+        now: Instant,
+    ) {
         // Every batch repeats the causal context. Allow at least four times its size for entries, so that a
         // large causal context does not dominate the transfer.
         let room = (self.limits.page_bytes as usize).max(4 * context_bytes);
-        let few = if page.others.is_none() { self.find_few(lacking, start) } else { None };
+        let few = if page.others.is_none() { self.look_up_missing_places(lacking, start) } else { None };
         let places: Box<dyn Iterator<Item = (&Place, &[Write])>> = match &few {
             Some(places) => Box::new(places.iter().map(|place| (*place, self.entry(place)))),
             None => Box::new(self.entries.iter_from(start)),
@@ -157,7 +164,7 @@ impl Store {
         let mut writes = 0;
         let mut others = Vec::<Dot>::new();
         for (looked_at, (place, entry)) in places.enumerate() {
-            let is_missed = entry.iter().any(|write| lacks(lacking, write.dot));
+            let is_missed = entry.iter().any(|write| contains_dot(lacking, write.dot));
             let (size, more) = if is_missed {
                 (place.as_bytes().len() + entry.iter().map(|w| w.size()).sum::<usize>(), entry.len())
             } else {
@@ -181,8 +188,8 @@ impl Store {
             bytes += size;
             writes += more;
             if is_missed {
-                let item = entry.iter().map(|write| match lacks(lacking, write.dot) {
-                    true => PageWrite::Missed(write.sent(now)),
+                let item = entry.iter().map(|write| match contains_dot(lacking, write.dot) {
+                    true => PageWrite::Missed(write.to_wire(now)),
                     false => PageWrite::Known(write.dot),
                 });
                 page.entries.push((place.clone(), item.collect()));
@@ -198,7 +205,7 @@ impl Store {
 
     /// Returns the entry keys of the writes in `lacking`, from `start` onwards, by looking up each write ID.
     /// Returns `None` if there are so many writes that scanning all entries is as fast.
-    fn find_few(&self, lacking: &Lacking, start: &str) -> Option<Set<&Place>> {
+    fn look_up_missing_places(&self, lacking: &SequencesByWriter, start: &str) -> Option<Set<&Place>> {
         let most = self.limits.looked_at as usize / 10;
         let mut places = Vec::new();
         let mut looked_at = 0;
@@ -225,7 +232,7 @@ impl Store {
     /// If the batch omitted such a writer, the requester would assume that both stores have seen the same
     /// writes from it.
     fn address(&self, mut page: Page, question: &Question) -> Delta {
-        let mut table = Table::default();
+        let mut table = WriterTable::default();
         let mut number = |id: &mut u32| *id = table.number(*id, self.context.writer(*id));
         page.context.iter_mut().for_each(|context| number(&mut context.writer));
         page.others.iter_mut().flatten().for_each(|(id, _)| number(id));
@@ -250,31 +257,37 @@ impl Store {
     /// Returns `true` if `page` responds to an old sync request, and this store's repair has advanced since.
     pub(super) fn is_outdated_page(&self, page: &Page) -> bool {
         page.asker == *self.writer()
-            && match self.questions.find(page.number) {
-                Some(asked) => asked.start() != &*self.repair.cursor,
-                None => self.questions.has_later(page.number),
+            && match self.sent_requests.find(page.number) {
+                Some(request) => request.start() != &*self.repair.cursor,
+                None => self.sent_requests.has_later(page.number),
             }
     }
 
     /// Merges a repair batch, which may be delayed or duplicated. If `only` is set, accepts only the writes
     /// of the writer with that local index.
-    pub(super) fn take(&mut self, page: Page, only: Option<u32>, merged: &mut Merged, news: &mut Vec<Rumor>) {
+    pub(super) fn merge_page(
+        &mut self,
+        page: Page,
+        only: Option<u32>,
+        merged: &mut Merged,
+        news: &mut Vec<Rumor>,
+    ) {
         let is_taken = |writer: u32| only.is_none_or(|only| writer == only);
-        let asked = if page.asker == *self.writer() { self.questions.find(page.number) } else { None };
-        let Some(asked) = asked else {
+        let request = if page.asker == *self.writer() { self.sent_requests.find(page.number) } else { None };
+        let Some(request) = request else {
             // A batch contains only differences from the sync request, and this store no longer has a record
             // of that request. Ignore the batch and report that there is more to fetch, so that the caller
             // sends a new request.
             merged.more = only.is_none().then_some(Progress { here: self.len as u64, there: page.len });
             return;
         };
-        let start = asked.start();
+        let start = request.start();
         let context: Map<u32, (Seen, u32)> = page
             .context
             .into_iter()
             .map(|context| (context.writer, (context.seen, context.purged)))
             .collect();
-        if self.doubt.is_open() {
+        if self.unconfirmed.is_open() {
             let item =
                 page.entries.iter().flat_map(|(place, item)| item.iter().map(move |item| (place, item)));
             let missed = item.filter_map(|(place, item)| item.missed(place));
@@ -284,7 +297,7 @@ impl Store {
         let has_sender_seen = |place: &Place, dot: Dot| {
             let seen = match context.get(&dot.writer) {
                 Some((seen, _)) => seen,
-                None => asked.seen(dot.writer, known.get(dot.writer)),
+                None => request.seen(dot.writer, known.get(dot.writer)),
             };
             seen.at(place.as_str()).contains(dot.sequence)
         };
@@ -294,25 +307,26 @@ impl Store {
         // are recorded as purged, which is the safe choice: a peer that has missed them then receives a list
         // of all stored writes, and can infer the deletes.
         let mut forgotten: Vec<Dot> = Vec::new();
-        let mut gone_from = |place: &Place, here: &[Write], stands_there: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
-            let mut gone = Vec::new();
-            for write in here {
-                if has_sender_seen(place, write.dot) && !stands_there(write.dot) {
-                    gone.push(write.dot);
-                    if write.ends != NEVER {
-                        forgotten.push(write.dot);
+        let mut removed_by_sender =
+            |place: &Place, here: &[Write], is_stored_by_sender: &dyn Fn(Dot) -> bool| -> Vec<Dot> {
+                let mut gone = Vec::new();
+                for write in here {
+                    if has_sender_seen(place, write.dot) && !is_stored_by_sender(write.dot) {
+                        gone.push(write.dot);
+                        if write.expires_at != NEVER {
+                            forgotten.push(write.dot);
+                        }
                     }
                 }
-            }
-            gone
-        };
+                gone
+            };
 
         let mut end = page.end;
         let listed: Map<Place, Vec<PageWrite>> = page.entries.into_iter().collect();
         let mut deleted: Vec<(Place, Vec<Dot>)> = Vec::new();
         let is_listing = page.others.is_some() && only.is_none();
         if let Some(others) = page.others {
-            let others: Lacking = others.into_iter().collect();
+            let others: SequencesByWriter = others.into_iter().collect();
             let from = self.entries.iter_from(start);
             let within = from.take_while(|(place, _)| end.as_deref().is_none_or(|end| place.as_str() < end));
             let mut cut = None;
@@ -322,7 +336,7 @@ impl Store {
                     break;
                 }
                 if !listed.contains_key(place) {
-                    let gone = gone_from(place, entry, &|dot| lacks(&others, dot));
+                    let gone = removed_by_sender(place, entry, &|dot| contains_dot(&others, dot));
                     if !gone.is_empty() {
                         deleted.push((place.clone(), gone));
                     }
@@ -334,27 +348,28 @@ impl Store {
             |place: &Place| place.as_str() >= start && end.as_deref().is_none_or(|end| place.as_str() < end);
         for (place, gone) in deleted {
             if page.mends {
-                news.extend(gone.into_iter().filter_map(|dot| self.write_again(&place, dot)));
+                news.extend(gone.into_iter().filter_map(|dot| self.rewrite_lost_value(&place, dot)));
             } else {
                 self.recording.source = ChangeSource::Repair;
-                merged.changes.extend(self.change(&place, &gone, Vec::new()));
+                merged.changes.extend(self.change_entry(&place, &gone, Vec::new()));
             }
         }
         let mut delivered = Vec::new();
         for (place, item) in listed.into_iter().filter(|(place, _)| is_within(place)) {
             let standing = sorted(item.iter().map(PageWrite::dot).collect());
-            let came: Vec<Sent> = item.into_iter().filter_map(PageWrite::into_missed).collect();
-            if self.doubt.is_expiry_open() && !page.doubts_ends {
-                self.confirm_expiries(&place, &came, &mut merged.changes);
+            let received: Vec<WireWrite> = item.into_iter().filter_map(PageWrite::into_missed).collect();
+            if self.unconfirmed.is_expiry_open() && !page.doubts_ends {
+                self.confirm_expiries(&place, &received, &mut merged.changes);
             }
-            let gone = gone_from(&place, self.entry(&place), &|dot| standing.binary_search(&dot).is_ok());
-            let is_missed = |sent: &Sent| {
+            let gone =
+                removed_by_sender(&place, self.entry(&place), &|dot| standing.binary_search(&dot).is_ok());
+            let is_missed = |sent: &WireWrite| {
                 is_taken(sent.dot.writer)
                     && has_sender_seen(&place, sent.dot)
                     && (!self.context.contains(sent.dot, &place) || self.entries.place_of(sent.dot).is_some())
             };
-            let mut missed: Vec<Sent> = came.into_iter().filter(is_missed).collect();
-            self.claim(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
+            let mut missed: Vec<WireWrite> = received.into_iter().filter(is_missed).collect();
+            self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
             let mut writes = Vec::with_capacity(missed.len());
             for sent in missed {
                 if self.recording.recorder.is_some() {
@@ -366,7 +381,7 @@ impl Store {
                 writes.push(self.receive(&place, sent, merged));
             }
             self.recording.source = ChangeSource::Repair;
-            merged.changes.extend(self.change(&place, &gone, writes));
+            merged.changes.extend(self.change_entry(&place, &gone, writes));
         }
         let range = KeyRange { start, end: end.as_deref() };
         if is_listing {
@@ -374,7 +389,7 @@ impl Store {
         }
         drop(known);
         if only.is_none() {
-            self.see_passed();
+            self.mark_removed_as_seen();
         }
         let delivered: Map<u32, Runs> = by_writer(delivered).into_iter().collect();
         for (id, (seen, purged)) in context.iter().filter(|(id, _)| is_taken(**id)) {
@@ -391,15 +406,15 @@ impl Store {
             // range is therefore not fully repaired, and the cursor must not advance.
             return;
         }
-        if self.doubt.is_open() {
-            self.settle(page.doubts_ends, end.is_none(), &mut merged.changes);
+        if self.unconfirmed.is_open() {
+            self.settle_after_batch(page.doubts_ends, end.is_none(), &mut merged.changes);
         }
         merged.more = end.is_some().then_some(Progress { here: self.len as u64, there: page.len });
         if *self.repair.cursor == *start {
             let next =
                 end.as_deref().map(|end| if page.skips { String::from(end) + "\0" } else { end.into() });
             self.repair.cursor = next.unwrap_or_default().into();
-            self.repair.mends = page.mends && !self.repair.cursor.is_empty();
+            self.repair.restores_lost_values = page.mends && !self.repair.cursor.is_empty();
         }
         let waiting = self.rumors.waiting_from(start);
         for place in waiting.into_iter().filter(|place| end.as_deref().is_none_or(|end| place.as_str() < end))

@@ -5,10 +5,10 @@
 //! (Demers et al., "Epidemic Algorithms for Replicated Database Maintenance", 1987, §1.4.)
 
 use super::context::{SEEN_MAX, WRITERS_MAX};
-use super::delta::{Delta, Rumor, Table};
+use super::delta::{Delta, Rumor, WriterTable};
 use super::entry_key::Place;
 use super::limits::Limits;
-use super::write::{Content, Dot, NEVER, Sent, Write};
+use super::write::{Content, Dot, NEVER, WireWrite, Write};
 use super::{Merged, Store};
 use crate::id::Writer;
 use crate::ordered::Map;
@@ -33,71 +33,76 @@ const WORK_MAX: usize = 1 << 26;
 /// The metadata of recent rumors, and the rumors that cannot be applied yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Rumors {
-    heard: BTreeMap<Dot, Received>,
+    received: BTreeMap<Dot, ReceivedWrite>,
     /// The IDs of recently received writes with their arrival times, oldest first. Used to evict old items
-    /// from `heard`.
+    /// from `received`.
     order: VecDeque<(Instant, Dot)>,
     /// Rumors that arrived before a write that they supersede, by entry key. Each is stored with the time at
     /// which it was buffered.
     waiting: Map<Place, Vec<(Instant, Rumor)>>,
     waiting_len: u32,
     /// The chain of all writes that superseded nothing.
-    empty_chain: Arc<Chain>,
+    empty_chain: Arc<Predecessors>,
     /// The work spent on the rumors of the current message; see `WORK_MAX`.
-    work: usize,
+    work_spent: usize,
 }
 
 #[derive(Debug, Clone)]
-struct Received {
+struct ReceivedWrite {
     /// Whether the write has arrived in a rumor. If `false`, only anti-entropy repair has delivered the
     /// write, so its rumor must still be forwarded when it arrives.
     is_rumored: bool,
     /// The earlier writes that this write superseded, if its rumor listed them in order.
-    before: Option<Arc<Chain>>,
+    predecessors: Option<Arc<Predecessors>>,
 }
 
 /// The earlier writes that a write superseded, newest first. The fields are copied from its rumor; see
 /// [`Rumor::only_whole`].
 #[derive(Debug, Default)]
-struct Chain {
+struct Predecessors {
     passed: Vec<Dot>,
     replaced: Vec<Dot>,
 }
 
 impl Rumors {
     /// Records a write that arrived in a rumor or a repair batch, and evicts old records.
-    fn note(&mut self, dot: Dot, heard: Received, limits: &Limits, now: Instant) {
-        if self.heard.insert(dot, heard).is_none() {
+    fn record_received(&mut self, dot: Dot, received: ReceivedWrite, limits: &Limits, now: Instant) {
+        if self.received.insert(dot, received).is_none() {
             self.order.push_back((now, dot));
         }
         while let Some((at, oldest)) = self.order.front().copied()
             && (now.since(at) > DEDUPLICATION_WINDOW || self.order.len() > limits.heard as usize)
         {
             self.order.pop_front();
-            self.heard.remove(&oldest);
+            self.received.remove(&oldest);
         }
     }
 
     pub(super) fn note_repaired(&mut self, dot: Dot, limits: &Limits, now: Instant) {
-        if !self.heard.contains_key(&dot) {
-            self.note(dot, Received { is_rumored: false, before: None }, limits, now);
+        if !self.received.contains_key(&dot) {
+            self.record_received(dot, ReceivedWrite { is_rumored: false, predecessors: None }, limits, now);
         }
     }
 
     fn note_rumor(&mut self, rumor: &Rumor, limits: &Limits, now: Instant) {
         for dot in &rumor.passed {
-            let before = self.heard.get(dot).and_then(|heard| heard.before.clone());
-            self.note(*dot, Received { is_rumored: true, before }, limits, now);
+            let before = self.received.get(dot).and_then(|received| received.predecessors.clone());
+            self.record_received(*dot, ReceivedWrite { is_rumored: true, predecessors: before }, limits, now);
         }
         let before = if rumor.only_whole {
             None
         } else if rumor.passed.is_empty() && rumor.replaced.is_empty() {
             Some(self.empty_chain.clone())
         } else {
-            Some(Arc::new(Chain { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() }))
+            Some(Arc::new(Predecessors { passed: rumor.passed.clone(), replaced: rumor.replaced.clone() }))
         };
         for write in &rumor.writes {
-            self.note(write.dot, Received { is_rumored: true, before: before.clone() }, limits, now);
+            self.record_received(
+                write.dot,
+                ReceivedWrite { is_rumored: true, predecessors: before.clone() },
+                limits,
+                now,
+            );
         }
     }
 
@@ -106,7 +111,9 @@ impl Rumors {
     /// this, one lost rumor would block all later rumors for a frequently written key.
     fn add_predecessors(&self, rumor: &mut Rumor, limits: &Limits) {
         let [last] = rumor.replaced[..] else { return };
-        let Some(chain) = self.heard.get(&last).and_then(|heard| heard.before.as_ref()) else { return };
+        let Some(chain) = self.received.get(&last).and_then(|received| received.predecessors.as_ref()) else {
+            return;
+        };
         rumor.passed = core::iter::once(last).chain(chain.passed.iter().copied()).collect();
         rumor.replaced = chain.replaced.clone();
         let most = limits.told_again as usize;
@@ -116,7 +123,7 @@ impl Rumors {
         }
     }
 
-    fn wait(&mut self, rumor: Rumor, limits: &Limits, now: Instant) {
+    fn defer_rumor(&mut self, rumor: Rumor, limits: &Limits, now: Instant) {
         if self.waiting_len < limits.waiting {
             self.waiting_len += 1;
             self.waiting.or_default(rumor.place.clone()).push((now, rumor));
@@ -175,7 +182,7 @@ impl Store {
         }
         let mut merged = Merged::default();
         let mut news = Vec::new();
-        self.rumors.work = 0;
+        self.rumors.work_spent = 0;
         for rumor in delta.rumors {
             if self.should_forward(&rumor) {
                 news.push(rumor.clone());
@@ -184,10 +191,10 @@ impl Store {
             self.apply(rumor, &mut merged);
         }
         if let Some(page) = delta.page {
-            self.take(page, only, &mut merged, &mut news);
+            self.merge_page(page, only, &mut merged, &mut news);
         }
         news.extend(self.confirm(&mut merged));
-        merged.news = self.news(news);
+        merged.news = self.pack_rumors(news);
         Ok(merged)
     }
 
@@ -196,16 +203,16 @@ impl Store {
     /// A rumor is forwarded even if it cannot be applied yet. It is also forwarded if anti-entropy repair has
     /// just delivered the same write, because downstream nodes still need the rumor.
     fn should_forward(&self, rumor: &Rumor) -> bool {
-        rumor.writes.iter().any(|write| match self.rumors.heard.get(&write.dot) {
-            Some(heard) => !heard.is_rumored,
+        rumor.writes.iter().any(|write| match self.rumors.received.get(&write.dot) {
+            Some(received) => !received.is_rumored,
             None => !self.context.contains(write.dot, &rumor.place),
         })
     }
 
     /// Packs `rumors` into a delta for broadcasting. Returns `None` if there are no rumors.
-    pub(super) fn news(&self, mut rumors: Vec<Rumor>) -> Option<Part<Delta>> {
+    pub(super) fn pack_rumors(&self, mut rumors: Vec<Rumor>) -> Option<Part<Delta>> {
         let ids = rumors.iter().flat_map(Rumor::dots).map(|dot| self.write_id(dot)).collect();
-        let mut table = Table::default();
+        let mut table = WriterTable::default();
         for rumor in &mut rumors {
             rumor
                 .dots_mut()
@@ -223,7 +230,7 @@ impl Store {
     pub(super) fn rumor(&mut self, place: &Place, write: &Write, replaced: &[Dot]) -> Rumor {
         let mut rumor = Rumor {
             place: place.clone(),
-            writes: Vec::from([write.sent(self.now)]),
+            writes: Vec::from([write.to_wire(self.now)]),
             passed: Vec::new(),
             replaced: replaced.to_vec(),
             only_whole: false,
@@ -256,7 +263,7 @@ impl Store {
     /// yet, buffers the rumor and returns `false`.
     fn apply_one(&mut self, rumor: Rumor, merged: &mut Merged) -> bool {
         let place = rumor.place.clone();
-        if self.doubt.is_open() {
+        if self.unconfirmed.is_open() {
             self.compare_own(rumor.writes.iter().map(|sent| (&place, sent)), &mut merged.changes);
         }
         let is_seen = |store: &Self, dot: Dot| store.context.contains(dot, &place);
@@ -268,55 +275,55 @@ impl Store {
             // marked as seen for all keys.
             for dot in rumor.dots() {
                 if self.context.get(dot.writer).seen.parts() > 1 {
-                    self.see(dot);
+                    self.mark_seen(dot);
                 }
             }
             return false;
         }
         let gaps = rumor.dots().map(|dot| self.context.get(dot.writer).seen.len()).sum::<usize>();
-        self.rumors.work += gaps + 8 * (self.entry(&place).len() + rumor.replaced.len());
-        if self.rumors.work > WORK_MAX {
+        self.rumors.work_spent += gaps + 8 * (self.entry(&place).len() + rumor.replaced.len());
+        if self.rumors.work_spent > WORK_MAX {
             return false;
         }
-        if !rumor.replaced.iter().all(|dot| is_seen(self, *dot) || self.doubt.contains(*dot)) {
-            self.rumors.wait(rumor, &self.limits, self.now);
+        if !rumor.replaced.iter().all(|dot| is_seen(self, *dot) || self.unconfirmed.contains(*dot)) {
+            self.rumors.defer_rumor(rumor, &self.limits, self.now);
             return false;
         }
-        if self.doubt.is_expiry_open() {
+        if self.unconfirmed.is_expiry_open() {
             self.confirm_expiries(&place, &rumor.writes, &mut merged.changes);
         }
-        let is_missed = |write: &&Sent| !is_seen(self, write.dot) || is_elsewhere(self, write.dot);
-        let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<Sent>>();
-        self.claim(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
+        let is_missed = |write: &&WireWrite| !is_seen(self, write.dot) || is_elsewhere(self, write.dot);
+        let mut missed = rumor.writes.iter().filter(is_missed).cloned().collect::<Vec<WireWrite>>();
+        self.resolve_dot_conflicts(&place, &mut missed, |sent| sent.dot, &mut merged.changes);
         let writes = missed.into_iter().map(|sent| self.receive(&place, sent, merged)).collect();
         self.report_rumor(&rumor);
-        merged.changes.extend(self.change(&place, &rumor.gone(), writes));
-        rumor.dots().for_each(|dot| self.see(dot));
-        self.see_passed();
+        merged.changes.extend(self.change_entry(&place, &rumor.superseded_dots(), writes));
+        rumor.dots().for_each(|dot| self.mark_seen(dot));
+        self.mark_removed_as_seen();
         true
     }
 
     /// Converts a received write to its stored form, and advances the hybrid logical clock.
-    pub(super) fn receive(&mut self, place: &Place, sent: Sent, merged: &mut Merged) -> Write {
-        let Sent { dot, stamp, left, content } = sent;
+    pub(super) fn receive(&mut self, place: &Place, sent: WireWrite, merged: &mut Merged) -> Write {
+        let WireWrite { dot, stamp, left, content } = sent;
         if !self.clock.observe(stamp, self.unix(self.now)) {
             merged.ahead += 1;
         }
         if let Content::Taken(_) = content
             && place.part() == self.writer().to_string()
         {
-            self.unconfirmed.push(place.clone());
+            self.deleted_subtotals.push(place.clone());
         }
         let ends = match left {
-            _ if content.is_delete() => self.forgotten_at(&content),
+            _ if content.is_delete() => self.tombstone_purge_time(&content),
             Some(left) => self.now + left,
             None => NEVER,
         };
-        Write { dot, stamp, ends, content }
+        Write { dot, stamp, expires_at: ends, content }
     }
 
     /// Returns the time at which a tombstone that is created now may be purged.
-    pub(super) fn forgotten_at(&self, delete: &Content) -> Instant {
+    pub(super) fn tombstone_purge_time(&self, delete: &Content) -> Instant {
         let is_taken = matches!(delete, Content::Taken(_));
         self.now + if is_taken { self.limits.counters_us } else { self.limits.deletes_us }
     }

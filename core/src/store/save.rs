@@ -39,7 +39,7 @@ pub(super) struct Unsaved {
     writers: Set<u32>,
     /// The number of writer IDs that were known at the last save. Writers with a higher index have not been
     /// saved yet.
-    known: u32,
+    saved_writer_count: u32,
 }
 
 impl Unsaved {
@@ -51,7 +51,7 @@ impl Unsaved {
 
     /// Marks an entry as needing to be saved. Unlike `note_place`, this also works while the store is being
     /// loaded.
-    pub(super) fn note_always(&mut self, place: &Place) {
+    pub(super) fn mark_unsaved(&mut self, place: &Place) {
         self.places.insert(place.clone());
     }
 
@@ -69,7 +69,7 @@ const WRITER: u8 = 1;
 /// The first byte of the storage key of a store entry. The entry key follows.
 const PLACE: u8 = 2;
 
-fn saved(kind: u8, key: &[u8], value: Option<&impl Serialize>) -> Saved {
+fn encode_record(kind: u8, key: &[u8], value: Option<&impl Serialize>) -> Saved {
     let bytes = |value| postcard::to_allocvec(value).expect("encoding to memory does not fail");
     Saved { key: [&[kind], key].concat(), value: value.map(bytes) }
 }
@@ -84,15 +84,16 @@ impl Store {
     /// The first call returns the whole store, unless the store was created by [`load`](Self::load).
     pub fn save(&mut self) -> Vec<Saved> {
         if !self.unsaved.is_saved {
-            self.unsaved = Unsaved { is_saved: true, known: self.context.len(), ..Unsaved::default() };
+            self.unsaved =
+                Unsaved { is_saved: true, saved_writer_count: self.context.len(), ..Unsaved::default() };
             return self.records().collect();
         }
         let mut writers = core::mem::take(&mut self.unsaved.writers);
         let places = core::mem::take(&mut self.unsaved.places);
-        for id in self.unsaved.known..self.context.len() {
+        for id in self.unsaved.saved_writer_count..self.context.len() {
             writers.insert(id);
         }
-        self.unsaved.known = self.context.len();
+        self.unsaved.saved_writer_count = self.context.len();
         if writers.is_empty() && places.is_empty() {
             return Vec::new();
         }
@@ -131,7 +132,7 @@ impl Store {
         store.context = Shared::new(Context::default());
         for (key, value) in records {
             let (kind, key) = key.as_ref().split_first().ok_or(DecodeError)?;
-            store.take_record(*kind, key, value.as_ref())?;
+            store.load_record(*kind, key, value.as_ref())?;
         }
         let known = store.context.len();
         // Generations are derived from the wall clock. If the clock has moved backwards, the records can
@@ -139,9 +140,9 @@ impl Store {
         let is_last = store.context.last_generation(&writer.node).is_none_or(|last| last < writer.generation);
         let writer = if is_last { writer } else { store.next_writer(&writer) };
         store.own = store.context.id(&writer);
-        store.doubt.begin(store.own, 1);
+        store.unconfirmed.begin(store.own, 1);
         store.unsaved.is_saved = true;
-        store.unsaved.known = known;
+        store.unsaved.saved_writer_count = known;
         Ok(store)
     }
 
@@ -166,7 +167,7 @@ impl Store {
     }
 
     fn clock_record(&self) -> Saved {
-        saved(CLOCK, &[], Some(&self.clock))
+        encode_record(CLOCK, &[], Some(&self.clock))
     }
 
     fn writer_record(&self, id: u32) -> Saved {
@@ -176,29 +177,29 @@ impl Store {
         // If the first sync still expects writes from this writer, append their sequence numbers to the
         // record. Releases before 0.2.0 ignore these trailing bytes.
         match self.deficit.get(&id) {
-            Some(target) => saved(WRITER, &key, Some(&(base, target))),
-            None => saved(WRITER, &key, Some(&base)),
+            Some(target) => encode_record(WRITER, &key, Some(&(base, target))),
+            None => encode_record(WRITER, &key, Some(&base)),
         }
     }
 
     fn place_record(&self, place: &Place, entry: &[Write]) -> Saved {
         // Convert expiry times to wall-clock time. Monotonic times are meaningless after a restart, when the
         // engine's clock starts again from the wall clock.
-        let by_clock = |write: &Write| match self.doubt.expiry_by_clock(write.dot) {
+        let by_clock = |write: &Write| match self.unconfirmed.expiry_by_clock(write.dot) {
             Some(end) => end,
-            None if write.ends == NEVER => NEVER,
-            None => self.unix(write.ends),
+            None if write.expires_at == NEVER => NEVER,
+            None => self.unix(write.expires_at),
         };
-        let is_unchanged = |write: &Write| by_clock(write) == write.ends;
+        let is_unchanged = |write: &Write| by_clock(write) == write.expires_at;
         let entry: Cow<'_, [Write]> = if entry.iter().all(is_unchanged) {
             Cow::Borrowed(entry)
         } else {
-            entry.iter().map(|write| Write { ends: by_clock(write), ..write.clone() }).collect()
+            entry.iter().map(|write| Write { expires_at: by_clock(write), ..write.clone() }).collect()
         };
-        saved(PLACE, place.as_str().as_bytes(), (!entry.is_empty()).then_some(&entry))
+        encode_record(PLACE, place.as_str().as_bytes(), (!entry.is_empty()).then_some(&entry))
     }
 
-    fn take_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
+    fn load_record(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
         match kind {
             CLOCK => self.clock = read::<Hlc>(value)?,
             WRITER => {
@@ -222,11 +223,13 @@ impl Store {
                 if !self.entry(&place).is_empty() || !writes.iter().all(is_known) {
                     return Err(DecodeError);
                 }
-                self.claim(&place, &mut writes, |write| write.dot, &mut Vec::new());
-                for write in writes.iter().filter(|write| write.ends != NEVER && !write.content.is_delete()) {
-                    self.doubt.note_expiry(write.dot, write.ends);
+                self.resolve_dot_conflicts(&place, &mut writes, |write| write.dot, &mut Vec::new());
+                for write in
+                    writes.iter().filter(|write| write.expires_at != NEVER && !write.content.is_delete())
+                {
+                    self.unconfirmed.note_expiry(write.dot, write.expires_at);
                 }
-                self.change(&place, &[], writes);
+                self.change_entry(&place, &[], writes);
             }
             _ => return Err(DecodeError),
         }

@@ -85,7 +85,7 @@ impl<K: Ord, T: Copy> SortedList<K, T> {
             self.split(chunk, order);
             if offset > CHUNK_MAX / 2 {
                 chunk += 1;
-                offset = offset - CHUNK_MAX / 2;
+                offset -= CHUNK_MAX / 2;
             }
         }
         order.rebase(&mut item, self.bounds[..chunk].last());

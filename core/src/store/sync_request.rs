@@ -10,7 +10,7 @@
 //! and hashes only earlier generations.
 
 use super::Store;
-use super::context::{Context, Known, NOTHING, SEEN_MAX, Seen};
+use super::context::{Context, NOTHING, SEEN_MAX, Seen, WriterState};
 use super::delta::Question;
 use super::limits::Limits;
 use super::write::Dot;
@@ -33,51 +33,52 @@ const NAMED_FOR: Duration = Duration::from_secs(60);
 
 /// The outstanding sync requests, oldest first.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Questions {
+pub(super) struct SentRequests {
     last_number: u32,
-    asked: VecDeque<Arc<Asked>>,
+    requests: VecDeque<Arc<SentRequest>>,
 }
 
 /// A record of a sync request that this store has sent. The response contains only differences from the
 /// request, so it cannot be interpreted without this record.
 #[derive(Debug)]
-pub(super) struct Asked {
+pub(super) struct SentRequest {
     number: u32,
     start: Arc<str>,
-    named: Map<u32, Seen>,
+    listed_writers: Map<u32, Seen>,
     /// The number of writer IDs that this store knew when it made the request.
     writers: u32,
 }
 
-impl Questions {
-    pub(super) fn find(&self, number: u32) -> Option<Arc<Asked>> {
-        self.asked.iter().find(|asked| asked.number == number).cloned()
+impl SentRequests {
+    pub(super) fn find(&self, number: u32) -> Option<Arc<SentRequest>> {
+        self.requests.iter().find(|request| request.number == number).cloned()
     }
 
     /// Returns `true` if a request that was made after `number` is outstanding.
     pub(super) fn has_later(&self, number: u32) -> bool {
-        self.asked.iter().any(|asked| asked.number > number)
+        self.requests.iter().any(|request| request.number > number)
     }
 
     /// Returns the number of outstanding requests.
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
-        self.asked.len()
+        self.requests.len()
     }
 
     /// Discards all outstanding requests, so that their responses are ignored.
     pub(super) fn forget(&mut self) {
-        self.asked.clear();
+        self.requests.clear();
     }
 
     /// Discards the oldest requests until the limits are met.
-    fn limit(&mut self, limits: &Limits) {
-        let asked_of =
-            |asked: &VecDeque<Arc<Asked>>| asked.iter().map(|asked| asked.named.len()).sum::<usize>();
-        while self.asked.len() > limits.questions as usize
-            || (self.asked.len() > 4 && asked_of(&self.asked) > limits.asked_of as usize)
+    fn enforce_limits(&mut self, limits: &Limits) {
+        let asked_of = |request: &VecDeque<Arc<SentRequest>>| {
+            request.iter().map(|request| request.listed_writers.len()).sum::<usize>()
+        };
+        while self.requests.len() > limits.questions as usize
+            || (self.requests.len() > 4 && asked_of(&self.requests) > limits.asked_of as usize)
         {
-            self.asked.pop_front();
+            self.requests.pop_front();
         }
     }
 
@@ -85,11 +86,11 @@ impl Questions {
     /// that covered this writer only by a hash. Interpreting their responses would need the sequence numbers
     /// from before the change, which were not recorded.
     fn on_seen(&mut self, id: u32) {
-        self.asked.retain(|asked| asked.named.contains_key(&id) || id >= asked.writers);
+        self.requests.retain(|request| request.listed_writers.contains_key(&id) || id >= request.writers);
     }
 }
 
-impl Asked {
+impl SentRequest {
     /// Returns the entry key at which the request starts, or an empty string for the start of the store.
     pub(super) fn start(&self) -> &str {
         if *self.start == *FIRST { "" } else { &self.start }
@@ -97,8 +98,8 @@ impl Asked {
 
     /// Returns the sequence numbers that this store had seen from writer `id` when it made the request. If
     /// the response omits that writer, the responder has seen the same sequence numbers.
-    pub(super) fn seen<'a>(&'a self, id: u32, now: &'a Known) -> &'a Seen {
-        self.named.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })
+    pub(super) fn seen<'a>(&'a self, id: u32, now: &'a WriterState) -> &'a Seen {
+        self.listed_writers.get(&id).unwrap_or(if id < self.writers { &now.seen } else { &NOTHING })
     }
 }
 
@@ -113,12 +114,12 @@ pub(super) struct RequesterContext<'a> {
     pub(super) is_ahead: bool,
     /// Whether one of the request's bucket hashes differs from the local hash for an unknown reason. If so,
     /// this store cannot determine which writes the requester is missing.
-    pub(super) is_unclear: bool,
+    pub(super) has_unexplained_difference: bool,
     /// The local indexes of the writers that this store should list in its own sync request. Their hash
     /// bucket either differs from the requester's, or contains a writer that only the requester knows.
-    to_name: Set<u32>,
+    writers_to_list: Set<u32>,
     /// The local indexes of the writers whose hash bucket differs from the requester's.
-    differing: Set<u32>,
+    differing_writers: Set<u32>,
     /// Writer IDs that the request lists and that this store does not know.
     unknown_writers: Vec<&'a Writer>,
 }
@@ -133,7 +134,7 @@ impl RequesterContext<'_> {
     /// Returns `true` if the requester may have seen other writes of the writer `id` than `ours`. Its request covers
     /// the keys from `start` onwards.
     fn may_differ(&self, id: u32, ours: &Seen, start: &str) -> bool {
-        if self.differing.contains(&id) {
+        if self.differing_writers.contains(&id) {
             return true;
         }
         let Some(theirs) = self.seen.get(&id) else { return false };
@@ -158,27 +159,30 @@ impl Store {
         let is_first = self.repair.cursor.is_empty();
         // Unconfirmed writes are stored but are not in the causal context, so a peer that compared content
         // hashes would suspect corruption. Starting at `FIRST` disables that comparison.
-        let start = if is_first && self.doubt.is_any() { FIRST.into() } else { self.repair.cursor.clone() };
-        let theirs = peer.map(|question| self.theirs(question));
-        let past_lives = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
+        let start =
+            if is_first && self.unconfirmed.has_any() { FIRST.into() } else { self.repair.cursor.clone() };
+        let theirs = peer.map(|question| self.requester_context(question));
+        let old_generations = self.context.iter().filter(|(_, known)| !known.is_last_generation).count();
         // If a repair is in progress, this request lists at least the same writers as the previous request.
-        let before = if is_first { None } else { self.questions.asked.back().cloned() };
+        let before = if is_first { None } else { self.sent_requests.requests.back().cloned() };
         let peer_start = peer.map_or("", |question| &question.start);
-        let was_listed = |id: u32| before.as_ref().is_some_and(|before| before.named.contains_key(&id));
-        let is_needed = |id: u32, known: &Known| {
+        let was_listed =
+            |id: u32| before.as_ref().is_some_and(|before| before.listed_writers.contains_key(&id));
+        let is_needed = |id: u32, known: &WriterState| {
             let is_new = !known.seen.is_empty() && self.now.since(known.seen_at) < NAMED_FOR;
             is_new
                 || was_listed(id)
                 || theirs.as_ref().is_some_and(|theirs| theirs.may_differ(id, &known.seen, peer_start))
         };
-        let is_named = |id: u32, known: &Known| {
+        let is_named = |id: u32, known: &WriterState| {
             if leaves_out {
                 return is_needed(id, known);
             }
-            let differs =
-                |theirs: &RequesterContext<'_>| theirs.seen.contains_key(&id) || theirs.to_name.contains(&id);
+            let differs = |theirs: &RequesterContext<'_>| {
+                theirs.seen.contains_key(&id) || theirs.writers_to_list.contains(&id)
+            };
             known.is_last_generation
-                || past_lives <= self.limits.named as usize
+                || old_generations <= self.limits.named as usize
                 || theirs.as_ref().is_some_and(differs)
                 || was_listed(id)
         };
@@ -213,24 +217,31 @@ impl Store {
             let unknown_writers = theirs.iter().flat_map(|theirs| &theirs.unknown_writers);
             seen.extend(unknown_writers.map(|writer| ((*writer).clone(), NOTHING.clone())));
         }
-        left_out.retain(|id| !self.context.get(*id).is_left_out);
+        left_out.retain(|id| !self.context.get(*id).is_omitted_from_request);
         if !left_out.is_empty() {
-            self.context.leave_out(&left_out);
+            self.context.mark_omitted_from_request(&left_out);
         }
         let writers = self.context.len();
-        let is_same =
-            |asked: &Arc<Asked>| asked.writers == writers && asked.start == start && asked.named == named;
-        let questions = &mut self.questions;
+        let is_same = |request: &Arc<SentRequest>| {
+            request.writers == writers && request.start == start && request.listed_writers == named
+        };
+        let questions = &mut self.sent_requests;
         // If an identical request is outstanding, reuse its number and record. The number of records is
         // limited, so repeated requests could otherwise evict the original before a slow response arrives.
-        let asked_before = questions.asked.iter().position(is_same).and_then(|at| questions.asked.remove(at));
-        let asked = asked_before.unwrap_or_else(|| {
+        let earlier_request =
+            questions.requests.iter().position(is_same).and_then(|at| questions.requests.remove(at));
+        let request = earlier_request.unwrap_or_else(|| {
             questions.last_number = questions.last_number.wrapping_add(1);
-            Arc::new(Asked { number: questions.last_number, start: start.clone(), named, writers })
+            Arc::new(SentRequest {
+                number: questions.last_number,
+                start: start.clone(),
+                listed_writers: named,
+                writers,
+            })
         });
-        let number = asked.number;
-        questions.asked.push_back(asked);
-        questions.limit(&self.limits);
+        let number = request.number;
+        questions.requests.push_back(request);
+        questions.enforce_limits(&self.limits);
         Question {
             asker: self.writer().clone(),
             number,
@@ -238,18 +249,18 @@ impl Store {
             seen,
             others,
             contents: self.contents.0,
-            mends: self.repair.mends,
+            mends: self.repair.restores_lost_values,
             leaves_out,
         }
     }
 
     /// Returns the causal order of this store relative to the sender of `question`.
     pub(super) fn compare_with(&self, question: &Question) -> Comparison {
-        let theirs = self.theirs(question);
+        let theirs = self.requester_context(question);
         // A request that starts in the middle of the key space does not describe earlier keys, and an
         // ambiguous request hides some writers. In both cases, assume that each store has writes that the
         // other is missing.
-        let is_part = theirs.is_unclear || !question.start.is_empty();
+        let is_part = theirs.has_unexplained_difference || !question.start.is_empty();
         let mut is_older = is_part || theirs.is_ahead;
         let mut is_newer = is_part;
         for (id, seen) in &theirs.seen {
@@ -257,7 +268,7 @@ impl Store {
             is_newer |= !ours.without(seen, &question.start).is_empty();
             is_older |= !seen.without(ours, &question.start).is_empty();
         }
-        if self.is_defective(question, !is_newer && !is_older) {
+        if self.indicates_corruption(question, !is_newer && !is_older) {
             return Comparison::Conflict;
         }
         Comparison::of(!is_older, !is_newer)
@@ -265,14 +276,14 @@ impl Store {
 
     /// Returns `true` if this store and the sender of `question` have seen the same writes (`is_same`) but
     /// store different values, which indicates corruption.
-    pub(super) fn is_defective(&self, question: &Question, is_same: bool) -> bool {
+    pub(super) fn indicates_corruption(&self, question: &Question, is_same: bool) -> bool {
         let differ = question.start.is_empty() && question.contents != self.contents.0;
-        is_same && !self.doubt.is_any() && (question.mends || differ)
+        is_same && !self.unconfirmed.has_any() && (question.mends || differ)
     }
 
     /// Reconstructs the causal context of the sender of `question`. The result can be incomplete, because the
     /// request covers some writers only by hashes.
-    pub(super) fn theirs<'a>(&'a self, question: &'a Question) -> RequesterContext<'a> {
+    pub(super) fn requester_context<'a>(&'a self, question: &'a Question) -> RequesterContext<'a> {
         let mut theirs = RequesterContext::default();
         let mut others = question.others.clone();
         let count = others.len().max(1);
@@ -298,7 +309,7 @@ impl Store {
         let mut unseen = Vec::<(u32, &Seen)>::new();
         let mut confirmed_only = Vec::new();
         for (id, known) in self.context.iter() {
-            if known.seen.is_empty() && !self.doubt.is_open() {
+            if known.seen.is_empty() && !self.unconfirmed.is_open() {
                 continue;
             }
             if named.contains_key(&id) {
@@ -313,7 +324,7 @@ impl Store {
                 others[group] ^= known.hash();
                 // The hash excludes unconfirmed writes, so a requester with a matching hash is missing them.
                 // They may have superseded writes of other writers, which a response would mark as seen.
-                confirmed_only.extend(self.doubt.affects_writer(id).then_some((id, &known.seen)));
+                confirmed_only.extend(self.unconfirmed.affects_writer(id).then_some((id, &known.seen)));
             }
         }
         if others.iter().any(|hash| *hash != 0) {
@@ -330,19 +341,20 @@ impl Store {
         }
         // For a writer that is in both lists, the map keeps the item from `unseen`.
         theirs.seen = named.into_iter().chain(confirmed_only).chain(unseen).collect();
-        theirs.is_unclear = others.iter().any(|hash| *hash != 0);
-        let differs = |known: &Known| others[group(known.identity, count)] != 0;
-        let is_to_name = |known: &Known| differs(known) || unknown.contains(&group(known.identity, count));
-        let ids = |is_one: &dyn Fn(&Known) -> bool| -> Set<u32> {
+        theirs.has_unexplained_difference = others.iter().any(|hash| *hash != 0);
+        let differs = |known: &WriterState| others[group(known.identity, count)] != 0;
+        let is_to_name =
+            |known: &WriterState| differs(known) || unknown.contains(&group(known.identity, count));
+        let ids = |is_one: &dyn Fn(&WriterState) -> bool| -> Set<u32> {
             self.context.iter().filter(|(_, known)| is_one(known)).map(|(id, _)| id).collect()
         };
-        theirs.to_name = ids(&is_to_name);
-        theirs.differing = ids(&differs);
+        theirs.writers_to_list = ids(&is_to_name);
+        theirs.differing_writers = ids(&differs);
         theirs
     }
 
     /// Marks the write `dot` as seen in the causal context, for all keys.
-    pub(super) fn see(&mut self, dot: Dot) {
+    pub(super) fn mark_seen(&mut self, dot: Dot) {
         self.record(dot.writer, |seen| seen.add_one(dot.sequence));
     }
 
@@ -351,7 +363,7 @@ impl Store {
     pub(super) fn record(&mut self, id: u32, record: impl FnOnce(&mut Seen)) {
         self.unsaved.note_writer(id);
         if self.context.record(id, self.now, record) {
-            self.questions.on_seen(id);
+            self.sent_requests.on_seen(id);
         }
         self.shrink_deficit(id);
     }

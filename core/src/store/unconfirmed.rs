@@ -37,7 +37,7 @@ use super::entry_key::Place;
 use super::repair::by_writer;
 use super::runs::Runs;
 use super::sync_request::FIRST;
-use super::write::{Content, Dot, Sent, Write};
+use super::write::{Content, Dot, WireWrite, Write};
 use crate::hash::chain;
 use crate::state::Change;
 use crate::time::{Duration, Instant};
@@ -76,16 +76,16 @@ pub(super) struct Unconfirmed {
     own_until: Option<Instant>,
     /// The wall-clock expiry time of each value that was loaded from disk and whose remaining TTL no peer has
     /// reported yet, by write ID.
-    by_clock: BTreeMap<Dot, Instant>,
+    wall_clock_expiries: BTreeMap<Dot, Instant>,
     /// The time until which the store waits for a peer to confirm the expiry times that were loaded from
     /// disk. `None` if the store is not waiting.
     expiries_until: Option<Instant>,
     /// IDs of writes that were removed from the store while their expiry time was unconfirmed. They are still
-    /// excluded from the causal context, until `see_passed` adds them back.
+    /// excluded from the causal context, until `mark_removed_as_seen` adds them back.
     passed: Vec<Dot>,
     /// The number of writes seen, including unconfirmed writes. It is reported as `Version::writes`, which
     /// must not decrease when writes are temporarily removed from the causal context.
-    had: u64,
+    writes_seen: u64,
 }
 
 /// Distinguishes a local write from another write with the same sequence number.
@@ -96,7 +96,7 @@ struct LocalWrite {
 }
 
 /// Returns a hash that distinguishes two different writes that have the same write ID and entry key.
-fn fingerprint(write: &Sent) -> u64 {
+fn fingerprint(write: &WireWrite) -> u64 {
     let total = if let Content::Total { start, total } = write.content {
         chain(start.into(), total.cast_unsigned())
     } else {
@@ -125,17 +125,19 @@ impl Unconfirmed {
 
     /// Records a value whose expiry is known only as the wall-clock time `unix`.
     pub(super) fn note_expiry(&mut self, dot: Dot, unix: Instant) {
-        self.by_clock.insert(dot, unix);
+        self.wall_clock_expiries.insert(dot, unix);
     }
 
     /// Returns the wall-clock expiry time of a value, if no peer has reported its remaining TTL.
     pub(super) fn expiry_by_clock(&self, dot: Dot) -> Option<Instant> {
-        self.by_clock.get(&dot).copied()
+        self.wall_clock_expiries.get(&dot).copied()
     }
 
     /// Stops tracking the expiry of a value that was removed from the store.
     pub(super) fn forget(&mut self, dot: Dot) {
-        if !self.by_clock.is_empty() && self.by_clock.remove(&dot).is_some() && self.expiries_until.is_some()
+        if !self.wall_clock_expiries.is_empty()
+            && self.wall_clock_expiries.remove(&dot).is_some()
+            && self.expiries_until.is_some()
         {
             self.passed.push(dot);
         }
@@ -146,7 +148,7 @@ impl Unconfirmed {
     }
 
     /// Returns `true` if any local write or expiry time is unconfirmed.
-    pub(super) fn is_any(&self) -> bool {
+    pub(super) fn has_any(&self) -> bool {
         self.has_own() || self.expiries_until.is_some()
     }
 
@@ -169,14 +171,14 @@ impl Unconfirmed {
     /// causal context.
     pub(super) fn contains(&self, dot: Dot) -> bool {
         (self.own_until.is_some() && self.is_own(dot))
-            || (self.expiries_until.is_some() && self.by_clock.contains_key(&dot))
+            || (self.expiries_until.is_some() && self.wall_clock_expiries.contains_key(&dot))
     }
 
     /// Returns `true` if any write of the writer with this local index is waiting for confirmation.
     pub(super) fn affects_writer(&self, writer: u32) -> bool {
         let dots = Dot { writer, sequence: 0 }..=Dot { writer, sequence: u32::MAX };
         (self.has_own() && self.writer == writer)
-            || (self.expiries_until.is_some() && self.by_clock.range(dots).next().is_some())
+            || (self.expiries_until.is_some() && self.wall_clock_expiries.range(dots).next().is_some())
     }
 
     /// Returns the next time at which the store stops waiting for a peer to confirm writes or expiry times.
@@ -194,13 +196,13 @@ impl Store {
     #[doc(alias = "defer expiry")]
     pub fn doubt_ends(&mut self, now: Instant) {
         self.advance_time(now);
-        if self.doubt.by_clock.is_empty() {
+        if self.unconfirmed.wall_clock_expiries.is_empty() {
             return;
         }
         self.begin_confirmation();
-        self.doubt.expiries_until = Some(self.now + DOUBTED_MAX);
+        self.unconfirmed.expiries_until = Some(self.now + DOUBTED_MAX);
         self.forget_expiries();
-        self.follow_clock();
+        self.recompute_expiries();
     }
 
     /// Records contact with a peer. `anew` means that all earlier links have broken since the previous
@@ -210,24 +212,27 @@ impl Store {
     /// Returns `true` if this call made local writes unconfirmed.
     pub(super) fn on_peer_contact(&mut self, anew: bool, now: Instant) -> bool {
         if !anew {
-            if self.doubt.own_until.is_none() && self.doubt.first <= self.sequence {
-                self.doubt.begin(self.own, self.sequence + 1);
+            if self.unconfirmed.own_until.is_none() && self.unconfirmed.first <= self.sequence {
+                self.unconfirmed.begin(self.own, self.sequence + 1);
             }
             return false;
         }
         self.advance_time(now);
         self.settle_due(&mut Vec::new());
-        if self.doubt.own_until.is_some() {
+        if self.unconfirmed.own_until.is_some() {
             // The store is already waiting for confirmation. Keep the existing deadline if the links break
             // again.
             return false;
         }
-        self.doubt.own_until = Some(self.now + DOUBTED_MAX);
-        if self.doubt.has_own() {
+        self.unconfirmed.own_until = Some(self.now + DOUBTED_MAX);
+        if self.unconfirmed.has_own() {
             self.begin_confirmation();
-            self.forget_seen(self.doubt.writer, &Runs::from_iter([(self.doubt.first, self.doubt.last)]));
+            self.forget_seen(
+                self.unconfirmed.writer,
+                &Runs::from_iter([(self.unconfirmed.first, self.unconfirmed.last)]),
+            );
         }
-        self.doubt.has_own()
+        self.unconfirmed.has_own()
     }
 
     /// Discards outstanding sync requests and restarts anti-entropy repair from the first key.
@@ -236,22 +241,22 @@ impl Store {
     /// reported those writes as seen, so their responses would not contain the copies needed for
     /// confirmation.
     fn begin_confirmation(&mut self) {
-        self.questions.forget();
+        self.sent_requests.forget();
         self.repair.cursor = Default::default();
-        self.repair.mends = false;
+        self.repair.restores_lost_values = false;
     }
 
     /// Removes the sequence numbers in `runs` from the causal context of `writer`. The total number of writes
     /// seen is remembered first, so that `Version::writes` does not decrease.
     fn forget_seen(&mut self, writer: u32, runs: &Runs) {
-        self.doubt.had = self.version_writes();
+        self.unconfirmed.writes_seen = self.version_writes();
         self.context.record(writer, self.now, |seen| seen.remove(runs));
     }
 
     /// Returns the number of writes seen, including unconfirmed ones.
     pub(super) fn version_writes(&self) -> u64 {
         let seen = self.context.count();
-        if self.doubt.is_open() { seen.max(self.doubt.had) } else { seen }
+        if self.unconfirmed.is_open() { seen.max(self.unconfirmed.writes_seen) } else { seen }
     }
 
     /// Returns the hash of the causal context. While local writes are unconfirmed, the hash is altered so
@@ -259,23 +264,23 @@ impl Store {
     /// node, which confirms the writes.
     pub(super) fn seen_hash(&self) -> u64 {
         let hash = self.context.hash();
-        let own = self.doubt.has_own();
-        if own { chain(hash, self.doubt.last.into()) } else { hash }
+        let own = self.unconfirmed.has_own();
+        if own { chain(hash, self.unconfirmed.last.into()) } else { hash }
     }
 
     /// Returns the sequence numbers seen from writer `id`, including those of unconfirmed writes.
     pub(super) fn seen_of(&self, id: u32) -> Cow<'_, Seen> {
         let seen = &self.context.get(id).seen;
-        let doubt = &self.doubt;
+        let unconfirmed = &self.unconfirmed;
         let dot = |sequence| Dot { writer: id, sequence };
         let mut intervals = Vec::new();
-        if doubt.expiries_until.is_some() {
-            for (dot, _) in doubt.by_clock.range(dot(0)..=dot(u32::MAX)) {
+        if unconfirmed.expiries_until.is_some() {
+            for (dot, _) in unconfirmed.wall_clock_expiries.range(dot(0)..=dot(u32::MAX)) {
                 intervals.push((dot.sequence, dot.sequence));
             }
         }
-        if doubt.has_own() && doubt.writer == id {
-            intervals.push((doubt.first, doubt.last));
+        if unconfirmed.has_own() && unconfirmed.writer == id {
+            intervals.push((unconfirmed.first, unconfirmed.last));
         }
         let runs = Runs::from_iter(intervals);
         if runs.is_empty() {
@@ -288,33 +293,42 @@ impl Store {
 
     /// Records a local write and adds it to the causal context. If the store is waiting for a peer to confirm
     /// its sequence numbers, the write stays unconfirmed instead.
-    pub(super) fn note_own(&mut self, place: &Place, write: &Sent) {
-        if self.doubt.own_until.is_some_and(|until| until <= self.now) && !self.doubt.has_own() {
-            self.doubt.begin(self.own, self.sequence);
+    pub(super) fn note_own(&mut self, place: &Place, write: &WireWrite) {
+        if self.unconfirmed.own_until.is_some_and(|until| until <= self.now) && !self.unconfirmed.has_own() {
+            self.unconfirmed.begin(self.own, self.sequence);
         }
         let dot = write.dot;
         let had = self.version_writes();
-        let doubt = &mut self.doubt;
-        if dot.writer == doubt.writer {
-            doubt.last = dot.sequence;
-            if doubt.fingerprints.len() < FINGERPRINTS_MAX {
-                doubt.fingerprints.push(LocalWrite { place: place.clone(), fingerprint: fingerprint(write) });
+        let unconfirmed = &mut self.unconfirmed;
+        if dot.writer == unconfirmed.writer {
+            unconfirmed.last = dot.sequence;
+            if unconfirmed.fingerprints.len() < FINGERPRINTS_MAX {
+                unconfirmed
+                    .fingerprints
+                    .push(LocalWrite { place: place.clone(), fingerprint: fingerprint(write) });
             }
-            if doubt.own_until.is_some() {
-                doubt.had = had + 1;
+            if unconfirmed.own_until.is_some() {
+                unconfirmed.writes_seen = had + 1;
                 self.unsaved.note_writer(dot.writer);
                 return;
             }
         }
-        self.see(dot);
+        self.mark_seen(dot);
     }
 
     /// Replaces unconfirmed expiry times in the entry at `place` with the remaining TTLs that a peer has sent
-    /// for the same writes in `came`.
-    pub(super) fn confirm_expiries(&mut self, place: &Place, came: &[Sent], changes: &mut Vec<Change>) {
-        for sent in came {
+    /// for the same writes in `received`.
+    pub(super) fn confirm_expiries(
+        &mut self,
+        place: &Place,
+        received: &[WireWrite],
+        changes: &mut Vec<Change>,
+    ) {
+        for sent in received {
             let is_here = self.entries.place_of(sent.dot) == Some(place);
-            if self.doubt.expiries_until.is_none() || !is_here || !self.doubt.by_clock.contains_key(&sent.dot)
+            if self.unconfirmed.expiries_until.is_none()
+                || !is_here
+                || !self.unconfirmed.wall_clock_expiries.contains_key(&sent.dot)
             {
                 continue;
             }
@@ -322,14 +336,14 @@ impl Store {
                 _ if sent.content.is_delete() => {
                     // The value has already expired on the peer. Remove the local copy, so that the peer's
                     // tombstone, which has the same write ID, can be stored.
-                    changes.extend(self.change(place, &[sent.dot], Vec::new()));
+                    changes.extend(self.change_entry(place, &[sent.dot], Vec::new()));
                 }
                 Some(left) => {
-                    self.doubt.by_clock.remove(&sent.dot);
+                    self.unconfirmed.wall_clock_expiries.remove(&sent.dot);
                     self.set_expiry(sent.dot, self.now + left);
                     // The expiry time is confirmed, so add the write back to the causal context now. Do not
                     // wait for the other writes of the same writer.
-                    self.see(sent.dot);
+                    self.mark_seen(sent.dot);
                     self.unsaved.note_place(place);
                 }
                 None => {}
@@ -344,17 +358,17 @@ impl Store {
     /// Local writes up to the last match are confirmed, unless a mismatch precedes that match.
     pub(super) fn compare_own<'a>(
         &mut self,
-        came: impl Iterator<Item = (&'a Place, &'a Sent)>,
+        received: impl Iterator<Item = (&'a Place, &'a WireWrite)>,
         changes: &mut Vec<Change>,
     ) {
-        if !self.doubt.has_own() {
+        if !self.unconfirmed.has_own() {
             return;
         }
         let mut same = None;
         let mut other = None::<u32>;
-        for (place, sent) in came.filter(|(_, sent)| self.doubt.is_own(sent.dot)) {
+        for (place, sent) in received.filter(|(_, sent)| self.unconfirmed.is_own(sent.dot)) {
             let number = sent.dot.sequence;
-            match self.doubt.fingerprints.get((number - self.doubt.fingerprints_from) as usize) {
+            match self.unconfirmed.fingerprints.get((number - self.unconfirmed.fingerprints_from) as usize) {
                 Some(ours) if ours.place == *place && ours.fingerprint == fingerprint(sent) => {
                     same = same.max(Some(number))
                 }
@@ -373,8 +387,8 @@ impl Store {
     /// Confirms the local writes with sequence numbers up to and including `upto`, and adds them back to the
     /// causal context.
     fn confirm_own_up_to(&mut self, upto: u32) {
-        let Unconfirmed { writer, first, .. } = self.doubt;
-        self.doubt.first = upto + 1;
+        let Unconfirmed { writer, first, .. } = self.unconfirmed;
+        self.unconfirmed.first = upto + 1;
         self.record(writer, |seen| seen.add(&Runs::from_iter([(first, upto)])));
     }
 
@@ -382,7 +396,7 @@ impl Store {
     /// This is needed when another instance of this node, such as the one before a snapshot restore, has used
     /// the same sequence numbers.
     fn reissue(&mut self, from: u32, changes: &mut Vec<Change>) {
-        let Unconfirmed { writer, last, .. } = self.doubt;
+        let Unconfirmed { writer, last, .. } = self.unconfirmed;
         if self.own == writer {
             self.renew_writer();
         }
@@ -393,10 +407,10 @@ impl Store {
             self.renew_writer_if_exhausted();
             self.sequence += 1;
             let dot = Dot { writer: self.own, sequence: self.sequence };
-            changes.extend(self.change(&place, &[old], Vec::from([Write { dot, ..write }])));
-            self.see(dot);
+            changes.extend(self.change_entry(&place, &[old], Vec::from([Write { dot, ..write }])));
+            self.mark_seen(dot);
         }
-        self.doubt.last = from - 1;
+        self.unconfirmed.last = from - 1;
     }
 
     /// Confirms the local writes if the peer's sync request shows that it has seen none of their sequence
@@ -405,14 +419,14 @@ impl Store {
     pub(super) fn confirm_own(&mut self, theirs: Option<&Question>) {
         // While local writes are unconfirmed, `seen_hash` differs from every peer's hash. A report of no
         // difference (`None`) then cannot come from a real comparison, and only shows that the peer is alive.
-        if self.doubt.own_until.is_none() || (theirs.is_none() && self.doubt.has_own()) {
+        if self.unconfirmed.own_until.is_none() || (theirs.is_none() && self.unconfirmed.has_own()) {
             return;
         }
         if let Some(question) = theirs {
-            let theirs = self.theirs(question);
-            let has_seen = |seen: &&Seen| seen.last() >= self.doubt.first;
-            let has_seen = theirs.seen.get(&self.doubt.writer).is_some_and(has_seen);
-            if theirs.is_unclear || *question.start > *FIRST || has_seen {
+            let theirs = self.requester_context(question);
+            let has_seen = |seen: &&Seen| seen.last() >= self.unconfirmed.first;
+            let has_seen = theirs.seen.get(&self.unconfirmed.writer).is_some_and(has_seen);
+            if theirs.has_unexplained_difference || *question.start > *FIRST || has_seen {
                 return;
             }
         }
@@ -425,8 +439,8 @@ impl Store {
     /// instance of this node has used that sequence number. Writes from that number onwards are reissued
     /// under a new writer ID, and the earlier writes are confirmed.
     fn settle_own(&mut self, changes: &mut Vec<Change>) {
-        let Unconfirmed { writer, first, last, .. } = self.doubt;
-        if self.doubt.has_own() {
+        let Unconfirmed { writer, first, last, .. } = self.unconfirmed;
+        if self.unconfirmed.has_own() {
             if self.context.get(writer).seen.last() >= first {
                 let dots = Dot { writer, sequence: first }..=Dot { writer, sequence: last };
                 let other =
@@ -435,22 +449,22 @@ impl Store {
                     self.reissue(other, changes);
                 }
             }
-            if self.doubt.has_own() {
-                let runs = Runs::from_iter([(first, self.doubt.last)]);
+            if self.unconfirmed.has_own() {
+                let runs = Runs::from_iter([(first, self.unconfirmed.last)]);
                 self.record(writer, |seen| seen.add(&runs));
             }
         }
-        self.doubt.begin(self.own, self.sequence + 1);
+        self.unconfirmed.begin(self.own, self.sequence + 1);
     }
 
     /// Stops waiting for peers to confirm the expiry times that were loaded from disk. Values that no peer
     /// has confirmed expire by the local wall clock.
     fn settle_expiries(&mut self) {
-        if self.doubt.expiries_until.take().is_some() {
-            for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
+        if self.unconfirmed.expiries_until.take().is_some() {
+            for (id, runs) in by_writer(self.unconfirmed.wall_clock_expiries.keys().copied().collect()) {
                 self.record(id, |seen| seen.add(&runs));
             }
-            self.follow_clock();
+            self.recompute_expiries();
         }
     }
 
@@ -459,8 +473,8 @@ impl Store {
     ///
     /// If `doubts_ends` is set, the sender's own expiry times are unconfirmed, so its batch does not confirm
     /// any local expiry time.
-    pub(super) fn settle(&mut self, doubts_ends: bool, is_last: bool, changes: &mut Vec<Change>) {
-        if is_last && self.doubt.own_until.is_some() {
+    pub(super) fn settle_after_batch(&mut self, doubts_ends: bool, is_last: bool, changes: &mut Vec<Change>) {
+        if is_last && self.unconfirmed.own_until.is_some() {
             self.settle_own(changes);
         }
         if doubts_ends {
@@ -473,8 +487,8 @@ impl Store {
     /// Removes the writes whose expiry times are unconfirmed from the causal context, so that peers send them
     /// again with their remaining TTLs.
     fn forget_expiries(&mut self) {
-        if self.doubt.expiries_until.is_some() {
-            for (id, runs) in by_writer(self.doubt.by_clock.keys().copied().collect()) {
+        if self.unconfirmed.expiries_until.is_some() {
+            for (id, runs) in by_writer(self.unconfirmed.wall_clock_expiries.keys().copied().collect()) {
                 self.forget_seen(id, &runs);
             }
         }
@@ -484,8 +498,8 @@ impl Store {
     /// passed.
     pub(super) fn settle_due(&mut self, changes: &mut Vec<Change>) {
         let is_due = |until: Option<Instant>| until.is_some_and(|until| until <= self.now);
-        let own = is_due(self.doubt.own_until);
-        let ends = is_due(self.doubt.expiries_until);
+        let own = is_due(self.unconfirmed.own_until);
+        let ends = is_due(self.unconfirmed.expiries_until);
         if own {
             self.settle_own(changes);
         }
@@ -496,9 +510,9 @@ impl Store {
 
     /// Marks writes as seen again if they were removed from the store while their expiry time was
     /// unconfirmed. They no longer need confirmation.
-    pub(super) fn see_passed(&mut self) {
-        if !self.doubt.passed.is_empty() {
-            for (id, runs) in by_writer(core::mem::take(&mut self.doubt.passed)) {
+    pub(super) fn mark_removed_as_seen(&mut self) {
+        if !self.unconfirmed.passed.is_empty() {
+            for (id, runs) in by_writer(core::mem::take(&mut self.unconfirmed.passed)) {
                 self.record(id, |seen| seen.add(&runs));
             }
         }
@@ -507,9 +521,10 @@ impl Store {
     /// Recomputes the monotonic expiry time of each value that was loaded with a wall-clock expiry time,
     /// using the current clock offset. While the store is waiting for peers to confirm these times, no such
     /// value expires.
-    pub(super) fn follow_clock(&mut self) {
-        let earliest = self.doubt.expiries_until.unwrap_or(self.now);
-        let ends: Vec<(Dot, Instant)> = self.doubt.by_clock.iter().map(|(dot, end)| (*dot, *end)).collect();
+    pub(super) fn recompute_expiries(&mut self) {
+        let earliest = self.unconfirmed.expiries_until.unwrap_or(self.now);
+        let ends: Vec<(Dot, Instant)> =
+            self.unconfirmed.wall_clock_expiries.iter().map(|(dot, end)| (*dot, *end)).collect();
         for (dot, unix) in ends {
             let end = unix.as_micros().saturating_add_signed(self.unix_ahead.saturating_neg());
             self.set_expiry(dot, Instant::from_micros(end).max(earliest));

@@ -66,7 +66,7 @@ impl Value {
             Err(_) => return Err(InvalidValue::TooLarge),
         };
         let plain = Self::json(&parsed)?;
-        if !digits::may_lose_any(value.get()) {
+        if !digits::may_lose_precision(value.get()) {
             return Ok(plain);
         }
         let text = digits::compact(value);

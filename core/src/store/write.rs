@@ -46,7 +46,7 @@ pub(super) struct Write {
     pub(super) stamp: Hlc,
     /// For a value, the time at which it expires and becomes a tombstone. For a tombstone, the time at which
     /// it may be collected. Both use this node's monotonic clock.
-    pub(super) ends: Instant,
+    pub(super) expires_at: Instant,
     pub(super) content: Content,
 }
 
@@ -113,7 +113,7 @@ impl Content {
 /// The remaining TTL is sent as a duration, so expiry does not depend on synchronised clocks. A value
 /// outlives its TTL only by the time that it spent in transit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Sent {
+pub(super) struct WireWrite {
     pub(super) dot: Dot,
     /// The write's hybrid logical clock timestamp. Only registers use it.
     pub(super) stamp: Hlc,
@@ -125,10 +125,10 @@ pub(super) struct Sent {
 impl Write {
     /// Converts the write to the form that is sent to peers, in which the expiry time is replaced by the TTL
     /// remaining at `now`.
-    pub(super) fn sent(&self, now: Instant) -> Sent {
-        let expiring = self.ends != NEVER && !self.content.is_delete();
-        let left = expiring.then(|| self.ends.since(now));
-        Sent { dot: self.dot, stamp: self.stamp, content: self.content.clone(), left }
+    pub(super) fn to_wire(&self, now: Instant) -> WireWrite {
+        let expiring = self.expires_at != NEVER && !self.content.is_delete();
+        let left = expiring.then(|| self.expires_at.since(now));
+        WireWrite { dot: self.dot, stamp: self.stamp, content: self.content.clone(), left }
     }
 
     /// Returns the size of the entry key and the value in bytes, or 0 for a tombstone.

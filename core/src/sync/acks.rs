@@ -73,40 +73,42 @@ pub(crate) struct Wait {
 
 /// The sequence numbers that have been exchanged with a peer from which acknowledgements are wanted.
 #[derive(Debug, Clone, Default)]
-struct Peer {
-    wanted: u32,
-    sent: Option<u32>,
-    acked: Option<u32>,
+struct PeerAcks {
+    wanted_sequence: u32,
+    sent_sequence: Option<u32>,
+    acked_sequence: Option<u32>,
     /// The revisions of the dependencies that are wanted from the peer, were sent to it, and were confirmed by it.
     wanted_revision: u64,
     sent_revision: u64,
     acked_revision: u64,
     /// The results of the driver's queries about other writers, if the peer cannot confirm dependencies itself.
-    reported: Map<Writer, u32>,
+    reported_sequences: Map<Writer, u32>,
     /// Since when the peer's next acknowledgement has been awaited.
     awaited_since: Option<Instant>,
     slow_until: Option<Instant>,
 }
 
-impl Peer {
+impl PeerAcks {
     fn has_acknowledged(&self, wait: &Wait) -> bool {
-        self.acked >= Some(wait.sequence) && self.acked_revision >= wait.revision
+        self.acked_sequence >= Some(wait.sequence) && self.acked_revision >= wait.revision
     }
 
     fn is_awaited(&self) -> bool {
-        self.acked < Some(self.wanted) || self.acked_revision < self.wanted_revision
+        self.acked_sequence < Some(self.wanted_sequence) || self.acked_revision < self.wanted_revision
     }
 
     fn has_reported(&self, dependency: &Dependency) -> bool {
-        self.reported.get(&dependency.writer).is_some_and(|sequence| *sequence >= dependency.sequence)
+        self.reported_sequences
+            .get(&dependency.writer)
+            .is_some_and(|sequence| *sequence >= dependency.sequence)
     }
 
     /// Records that the peer has this node's writes up to `sequence`, and the dependencies up to `revision`.
     fn advance(&mut self, sequence: Option<u32>, revision: u64, now: Instant) {
-        if sequence <= self.acked && revision <= self.acked_revision {
+        if sequence <= self.acked_sequence && revision <= self.acked_revision {
             return;
         }
-        self.acked = self.acked.max(sequence);
+        self.acked_sequence = self.acked_sequence.max(sequence);
         self.acked_revision = self.acked_revision.max(revision);
         self.slow_until = self.is_overdue(now).then(|| now + SLOW_FOR);
         self.awaited_since = self.is_awaited().then_some(now);
@@ -125,7 +127,7 @@ pub(crate) struct AckWaits {
     generation: Generation,
     dependencies: Dependencies,
     pub(crate) waits: Vec<Wait>,
-    peers: Map<NodeId, Peer>,
+    peers: Map<NodeId, PeerAcks>,
 }
 
 impl AckWaits {
@@ -173,22 +175,22 @@ impl AckWaits {
 
     /// Records that `peer` should acknowledge `wait`. Returns `true` if a request must be queued. With
     /// `repeat`, that includes a request that has been sent already.
-    pub(crate) fn want(&mut self, peer: &NodeId, wait: &Wait, repeat: bool, now: Instant) -> bool {
+    pub(crate) fn request_ack(&mut self, peer: &NodeId, wait: &Wait, repeat: bool, now: Instant) -> bool {
         let peer = self.peers.or_default(peer.clone());
         if peer.has_acknowledged(wait) {
             return false;
         }
-        peer.wanted = peer.wanted.max(wait.sequence);
+        peer.wanted_sequence = peer.wanted_sequence.max(wait.sequence);
         peer.wanted_revision = peer.wanted_revision.max(wait.revision);
         peer.awaited_since.get_or_insert(now);
-        repeat || peer.sent < Some(wait.sequence) || peer.sent_revision < wait.revision
+        repeat || peer.sent_sequence < Some(wait.sequence) || peer.sent_revision < wait.revision
     }
 
     /// Returns the request to send to `peer`, and records it as sent.
     pub(crate) fn take_request(&mut self, peer: &NodeId) -> Option<Prefix> {
         let peer = self.peers.get_mut(peer)?;
-        peer.sent = Some(peer.wanted);
-        Some(Prefix { generation: self.generation, sequence: peer.wanted })
+        peer.sent_sequence = Some(peer.wanted_sequence);
+        Some(Prefix { generation: self.generation, sequence: peer.wanted_sequence })
     }
 
     /// Returns the dependencies that `peer` has yet to confirm, and records them as sent.
@@ -205,7 +207,9 @@ impl AckWaits {
     /// Returns `true` if `peer` has acknowledged every request that was sent to it, and another one is needed.
     pub(crate) fn is_ready_for_request(&self, peer: &NodeId) -> bool {
         let Some(peer) = self.peers.get(peer) else { return false };
-        peer.sent <= peer.acked && peer.sent_revision <= peer.acked_revision && peer.is_awaited()
+        peer.sent_sequence <= peer.acked_sequence
+            && peer.sent_revision <= peer.acked_revision
+            && peer.is_awaited()
     }
 
     pub(crate) fn is_slow(&self, peer: &NodeId, now: Instant) -> bool {
@@ -216,7 +220,7 @@ impl AckWaits {
     pub(crate) fn on_ack(&mut self, from: &NodeId, ack: Prefix, revision: u64, now: Instant) {
         let Some(peer) = self.peers.get_mut(from) else { return };
         if ack.generation == self.generation {
-            peer.advance(peer.sent.min(Some(ack.sequence)), peer.sent_revision.min(revision), now);
+            peer.advance(peer.sent_sequence.min(Some(ack.sequence)), peer.sent_revision.min(revision), now);
         }
     }
 
@@ -229,7 +233,7 @@ impl AckWaits {
         now: Instant,
     ) {
         let Some(peer) = self.peers.get_mut(from) else { return };
-        peer.reported.insert(writer.clone(), sequence);
+        peer.reported_sequences.insert(writer.clone(), sequence);
         if self.dependencies.after(peer.acked_revision).all(|dependency| peer.has_reported(dependency)) {
             self.confirm_dependencies(from, now);
         }
@@ -260,7 +264,8 @@ impl AckWaits {
     /// Removes the peers without a link, unless a wait may still need them.
     pub(crate) fn prune(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
         let oldest = self.waits.iter().map(|wait| wait.sequence).min();
-        self.peers.retain(|id, peer| oldest.is_some_and(|oldest| peer.wanted >= oldest) || is_linked(id));
+        self.peers
+            .retain(|id, peer| oldest.is_some_and(|oldest| peer.wanted_sequence >= oldest) || is_linked(id));
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {

@@ -12,11 +12,11 @@ use alloc::vec::Vec;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Dependencies {
     revision: u64,
-    by_writer: Map<Writer, Revised>,
+    by_writer: Map<Writer, RevisedDependency>,
 }
 
 #[derive(Debug, Clone)]
-struct Revised {
+struct RevisedDependency {
     dependency: Dependency,
     /// The revision in which the dependency last changed.
     revision: u64,
@@ -34,8 +34,10 @@ impl Dependencies {
             let known = self.by_writer.get(&dependency.writer);
             if known.is_none_or(|known| known.dependency != dependency) {
                 self.revision += 1;
-                self.by_writer
-                    .insert(dependency.writer.clone(), Revised { dependency, revision: self.revision });
+                self.by_writer.insert(
+                    dependency.writer.clone(),
+                    RevisedDependency { dependency, revision: self.revision },
+                );
             }
         }
     }

@@ -96,7 +96,7 @@ pub(crate) struct Peer<'a> {
 
 /// The inputs of the sync state that come from other parts of the engine.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Facts {
+pub(crate) struct SyncConditions {
     pub(crate) is_joining: bool,
     pub(crate) is_alone: bool,
     /// Whether a seed has responded, or the node needs no response from one.
@@ -110,7 +110,7 @@ pub(crate) struct Facts {
 
 /// The most trustworthy kind of peer with which the node has compared its store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Compared {
+enum ComparedPeerKind {
     None,
     Leaving,
     Staying,
@@ -126,7 +126,7 @@ pub(crate) struct FirstSync {
     pub(crate) requires_seed: bool,
     /// Number of local writes since the start. These writes do not show that the cluster's data has arrived.
     pub(crate) own_writes: u64,
-    compared: Compared,
+    best_compared_peer: ComparedPeerKind,
     /// Set if a synced peer is known to exist, directly or through a peer that is waiting for one.
     knows_synced_peer: bool,
     has_synced_source: bool,
@@ -154,7 +154,7 @@ impl FirstSync {
             timeout: STALL_TIMEOUT,
             requires_seed: false,
             own_writes: 0,
-            compared: Compared::None,
+            best_compared_peer: ComparedPeerKind::None,
             knows_synced_peer: false,
             has_synced_source: false,
             is_confirmed: false,
@@ -179,7 +179,7 @@ impl FirstSync {
 
     /// Returns `true` if the node has compared its store with a peer that is not leaving.
     pub(crate) fn has_compared(&self) -> bool {
-        self.compared == Compared::Staying
+        self.best_compared_peer == ComparedPeerKind::Staying
     }
 
     /// Returns `true` if the node has found a peer and is still not synced after the initial wait.
@@ -192,7 +192,7 @@ impl FirstSync {
         self.knows_synced_peer && !self.has_synced_source
     }
 
-    fn awaits_seed(&self, facts: Facts) -> bool {
+    fn awaits_seed(&self, facts: SyncConditions) -> bool {
         let has_data = facts.writes > self.own_writes;
         let has_joined = facts.has_reached_seed && self.status.progressed_at.is_some();
         self.requires_seed && !self.status.is_ready && !has_data && !has_joined
@@ -226,14 +226,17 @@ impl FirstSync {
     fn on_compared(&mut self, peer: Peer<'_>, writes: u64) {
         self.has_synced_source |= peer.flag == SyncFlag::SYNCED;
         self.knows_synced_peer |= peer.flag == SyncFlag::WAITING;
-        self.compared =
-            self.compared.max(if peer.is_leaving { Compared::Leaving } else { Compared::Staying });
+        self.best_compared_peer = self.best_compared_peer.max(if peer.is_leaving {
+            ComparedPeerKind::Leaving
+        } else {
+            ComparedPeerKind::Staying
+        });
         self.is_confirmed |= writes > 0;
     }
 
     /// Returns `true` if the first sync must also obtain the writes that this peer has when its
     /// transfer begins.
-    pub(crate) fn adopts(&self, peer: Peer<'_>) -> bool {
+    pub(crate) fn extends_target(&self, peer: Peer<'_>) -> bool {
         let is_first_synced = peer.flag == SyncFlag::SYNCED && !self.has_synced_source;
         let is_new = !self.sources.contains(peer.id) && self.sources.len() < SOURCES_MAX;
         !self.is_finished() && (is_first_synced || is_new)
@@ -255,7 +258,7 @@ impl FirstSync {
                 self.status.progress = more;
             }
         }
-        if batch.is_first && self.adopts(peer) {
+        if batch.is_first && self.extends_target(peer) {
             self.sources.push(peer.id.clone());
             self.status.source.get_or_insert_with(|| peer.id.clone());
             self.on_compared(peer, writes);
@@ -266,17 +269,17 @@ impl FirstSync {
 
     /// Declares the store complete, although data is missing.
     pub(crate) fn accept(&mut self) {
-        self.compared = Compared::Staying;
+        self.best_compared_peer = ComparedPeerKind::Staying;
         self.has_synced_source = true;
         self.is_confirmed = true;
     }
 
     /// Updates the state, and returns it if it has changed.
-    pub(crate) fn update(&mut self, facts: Facts, now: Instant) -> Option<SyncState> {
+    pub(crate) fn update(&mut self, facts: SyncConditions, now: Instant) -> Option<SyncState> {
         if self.awaits_seed(facts) {
             // A comparison with another empty node must not end the sync when the seed responds.
             self.status.progressed_at = None;
-            self.compared = Compared::None;
+            self.best_compared_peer = ComparedPeerKind::None;
             self.has_synced_source = false;
             self.knows_synced_peer = false;
             self.sources.clear();
@@ -295,13 +298,13 @@ impl FirstSync {
     }
 
     /// Returns `true` if the node is ready, or would be after running for `uptime` without further input.
-    pub(crate) fn is_ready_after(&self, uptime: Duration, facts: Facts) -> bool {
+    pub(crate) fn is_ready_after(&self, uptime: Duration, facts: SyncConditions) -> bool {
         let (state, _) = self.evaluate(facts, self.started + uptime);
         self.status.is_ready || matches!(state, SyncState::Synced | SyncState::Incomplete)
     }
 
     /// Returns the state at `now`, and the time at which it expires.
-    fn evaluate(&self, facts: Facts, now: Instant) -> (SyncState, Option<Instant>) {
+    fn evaluate(&self, facts: SyncConditions, now: Instant) -> (SyncState, Option<Instant>) {
         use SyncState::{Incomplete, Starting, Synced, Syncing};
         if self.status.state == Synced && !facts.has_deficit {
             return (Synced, None);
@@ -309,7 +312,7 @@ impl FirstSync {
         if self.awaits_seed(facts) {
             return (Starting, None);
         }
-        let needed = if facts.is_alone { Compared::Leaving } else { Compared::Staying };
+        let needed = if facts.is_alone { ComparedPeerKind::Leaving } else { ComparedPeerKind::Staying };
         let (state, until, next) = match self.status.progressed_at {
             None => {
                 let wait =
@@ -320,7 +323,7 @@ impl FirstSync {
                 if facts.has_deficit
                     || facts.awaits_instances
                     || self.awaits_synced_peer()
-                    || self.compared < needed =>
+                    || self.best_compared_peer < needed =>
             {
                 (Syncing, at + self.timeout, Incomplete)
             }
@@ -342,7 +345,7 @@ impl FirstSync {
 mod tests {
     use super::*;
 
-    const JOINED: Facts = Facts {
+    const JOINED: SyncConditions = SyncConditions {
         is_joining: false,
         is_alone: false,
         has_reached_seed: true,
@@ -350,7 +353,7 @@ mod tests {
         awaits_instances: false,
         writes: 5,
     };
-    const PARTIAL: Facts = Facts { has_deficit: true, ..JOINED };
+    const PARTIAL: SyncConditions = SyncConditions { has_deficit: true, ..JOINED };
     const FIRST: (Batch, Option<Progress>) =
         (Batch { is_first: true, is_progress: true }, Some(Progress { here: 1, there: 5 }));
 
@@ -358,7 +361,7 @@ mod tests {
         Instant::ZERO + span
     }
 
-    fn state(sync: &mut FirstSync, facts: Facts, uptime: Duration) -> SyncState {
+    fn state(sync: &mut FirstSync, facts: SyncConditions, uptime: Duration) -> SyncState {
         sync.update(facts, after(uptime));
         sync.status.state
     }
@@ -392,14 +395,14 @@ mod tests {
         assert_eq!(state(&mut sync, JOINED, FIRST_CONTACT_TIMEOUT), SyncState::Synced);
         assert!(sync.status.is_ready);
         assert!(sync.is_finished());
-        assert!(!sync.adopts(source), "later repairs set no target");
+        assert!(!sync.extends_target(source), "later repairs set no target");
     }
 
     #[test]
     fn node_without_peers_is_ready_after_a_bounded_wait() {
-        let alone = Facts { is_alone: true, writes: 0, ..JOINED };
-        let joining = Facts { is_joining: true, ..alone };
-        let damaged = Facts { has_deficit: true, ..alone };
+        let alone = SyncConditions { is_alone: true, writes: 0, ..JOINED };
+        let joining = SyncConditions { is_joining: true, ..alone };
+        let damaged = SyncConditions { has_deficit: true, ..alone };
         for (facts, wait, expected) in [
             (alone, ALONE_MIN, SyncState::Synced),
             (joining, FIRST_CONTACT_TIMEOUT, SyncState::Synced),
@@ -419,7 +422,7 @@ mod tests {
         let id = id();
         for (flag, writes) in [(SyncFlag::SYNCED, 0), (SyncFlag::STARTING, 5)] {
             let mut sync = matched(peer(&id, flag), writes);
-            let facts = Facts { writes, ..JOINED };
+            let facts = SyncConditions { writes, ..JOINED };
             assert_eq!(state(&mut sync, facts, Duration::ZERO), SyncState::Syncing);
             assert_eq!(state(&mut sync, facts, ALONE_MIN), SyncState::Synced);
         }
@@ -442,7 +445,7 @@ mod tests {
     fn leaving_source_suffices_when_no_other_member_exists() {
         let id = id();
         let mut sync = matched(Peer { is_leaving: true, ..peer(&id, SyncFlag::SYNCED) }, 5);
-        let alone = Facts { is_alone: true, ..JOINED };
+        let alone = SyncConditions { is_alone: true, ..JOINED };
         assert_eq!(state(&mut sync, alone, Duration::ZERO), SyncState::Syncing, "the member list may follow");
         assert_eq!(state(&mut sync, alone, ALONE_MIN), SyncState::Synced);
     }

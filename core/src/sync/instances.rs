@@ -49,7 +49,7 @@ pub(crate) struct InstanceLists {
     /// The members that have left and whose lists did not fit. These lists are not requested again.
     discarded: Set<NodeId>,
     /// The peers that are known to support lists.
-    pub(crate) capable: Set<NodeId>,
+    pub(crate) peers_with_list_support: Set<NodeId>,
     /// The members whose record is newer than their list.
     missing: Set<NodeId>,
     /// The lists that were requested in this round and have not arrived.
@@ -161,7 +161,7 @@ impl InstanceLists {
     /// Starts a round. Returns `true` if the missing lists should be requested again.
     pub(crate) fn on_round(&mut self, is_linked: impl Fn(&NodeId) -> bool) -> bool {
         self.requested.clear();
-        self.capable.retain(&is_linked);
+        self.peers_with_list_support.retain(&is_linked);
         self.deferred.retain(|_, peers| {
             peers.retain(|peer, _| is_linked(peer));
             !peers.is_empty()

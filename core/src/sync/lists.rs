@@ -23,7 +23,7 @@ pub(crate) const RECORDS_MAX: usize = FRAME_BYTES / 128;
 
 /// The next message to send in a member list comparison.
 #[derive(Debug, Clone)]
-pub(crate) enum List {
+pub(crate) enum ListSyncStep {
     /// The hash of each part, or of each member if the list has only one part.
     Parts,
     /// The hashes of the members in the given parts. The first field is the total number of parts.
@@ -32,7 +32,7 @@ pub(crate) enum List {
     Wanted(Vec<u32>),
 }
 
-impl List {
+impl ListSyncStep {
     /// Returns the response to a peer's part hashes, or `None` if all parts match.
     ///
     /// If the peer uses far fewer parts because its list is much shorter, the response is this node's finer
@@ -59,7 +59,7 @@ impl List {
             Self::Members(of, parts) => (of, parts),
             Self::Wanted(hashes) => return Compare::Wanted(hashes),
         };
-        let hashes = members.within(of, &parts).map(|(hash, _)| hash).collect();
+        let hashes = members.records_in_parts(of, &parts).map(|(hash, _)| hash).collect();
         Compare::Members { of: of as u16, parts, hashes }
     }
 }
@@ -68,7 +68,7 @@ impl List {
 pub(crate) fn take_records(
     pending: &mut BTreeMap<NodeId, Cause>,
     members: &Members,
-    told: impl Fn(&Member) -> MemberUpdate,
+    to_update: impl Fn(&Member) -> MemberUpdate,
 ) -> Vec<Record<MemberUpdate>> {
     let mut room = FRAME_BYTES;
     let mut records = Vec::new();
@@ -77,7 +77,7 @@ pub(crate) fn take_records(
     {
         let Some(member) = members.member(&id) else { continue };
         room = room.saturating_sub(wire::update_bytes_max(member));
-        records.push(Record(told(member)));
+        records.push(Record(to_update(member)));
     }
     records
 }
@@ -95,7 +95,7 @@ pub(crate) fn differences(
     sort(&mut theirs);
     let mut ours = Vec::new();
     let mut missing = Vec::new();
-    for (hash, member) in members.within(of, parts) {
+    for (hash, member) in members.records_in_parts(of, parts) {
         ours.push(hash);
         if theirs.binary_search(&hash).is_err() {
             missing.push(member.id.clone());
@@ -126,10 +126,10 @@ mod tests {
     fn comparison_finds_missing_records_with_few_hashes() {
         let ours = list(0..1_000);
         let theirs = list((0..1_001).filter(|n| *n != 500));
-        let Compare::Parts(hashes) = List::Parts.into_message(&theirs) else {
+        let Compare::Parts(hashes) = ListSyncStep::Parts.into_message(&theirs) else {
             panic!("a long list starts with part hashes");
         };
-        let differing = List::differing(&ours, &hashes).expect("the lists differ");
+        let differing = ListSyncStep::differing(&ours, &hashes).expect("the lists differ");
         let Compare::Members { of, parts, hashes } = differing.into_message(&ours) else {
             panic!("the response has the member hashes of differing parts");
         };
@@ -137,8 +137,9 @@ mod tests {
         assert!(hashes.len() < 30, "{} hashes", hashes.len());
         let (missing, wanted) = differences(&theirs, usize::from(of), &parts, hashes);
         assert_eq!(missing.iter().map(|id| id.as_str().to_owned()).collect::<Vec<_>>(), ["n1000"]);
-        let found: Vec<_> = ours.within(1, &[0]).filter(|(hash, _)| wanted.contains(hash)).collect();
+        let found: Vec<_> =
+            ours.records_in_parts(1, &[0]).filter(|(hash, _)| wanted.contains(hash)).collect();
         assert_eq!(found.iter().map(|(_, member)| member.id.as_str()).collect::<Vec<_>>(), ["n500"]);
-        assert!(List::differing(&ours, &ours.part_hashes(64)).is_none());
+        assert!(ListSyncStep::differing(&ours, &ours.part_hashes(64)).is_none());
     }
 }

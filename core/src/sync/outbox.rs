@@ -5,7 +5,7 @@
 //! items are coalesced. Memory use therefore stays small, and the peer eventually receives current data.
 
 use super::PendingInstances;
-use super::lists::List;
+use super::lists::ListSyncStep;
 use crate::broadcast::{AssignedRange, NEWS_MAX, ranges};
 use crate::config::Mode;
 use crate::id::NodeId;
@@ -33,18 +33,18 @@ impl PendingSummary {
     }
 }
 
-/// A pending response to the peer's digest `theirs`. `push` sends the writes that the peer is missing, and
+/// A pending response to the peer's digest `peer_digest`. `push` sends the writes that the peer is missing, and
 /// `pull` sends this node's digest.
 #[derive(Debug, Clone)]
 pub(crate) struct PendingDelta<S: State> {
-    pub(crate) theirs: S::Digest,
+    pub(crate) peer_digest: S::Digest,
     pub(crate) push: bool,
     pub(crate) pull: bool,
 }
 
 /// Pending updates, coalesced into one delta.
 #[derive(Debug, Clone)]
-struct News<S: State> {
+struct PendingUpdates<S: State> {
     /// The time to which the remaining TTLs in `part` refer.
     at: Instant,
     part: Part<S::Delta>,
@@ -62,9 +62,9 @@ pub(crate) struct Outbox<S: State> {
     pub(crate) delta: Option<PendingDelta<S>>,
     pub(crate) members: BTreeMap<NodeId, Cause>,
     /// The next step of the member list comparison.
-    pub(crate) list: Option<List>,
+    pub(crate) list: Option<ListSyncStep>,
     pub(crate) instances: PendingInstances,
-    news: Option<News<S>>,
+    updates: Option<PendingUpdates<S>>,
     /// The end of the peer's forwarding range for the records in `members`.
     pub(crate) members_until: Option<NodeId>,
     /// The IDs of writes to announce without their contents.
@@ -90,7 +90,7 @@ impl<S: State> Default for Outbox<S> {
             members: BTreeMap::new(),
             list: None,
             instances: PendingInstances::default(),
-            news: None,
+            updates: None,
             members_until: None,
             announce: Vec::new(),
             loss: false,
@@ -120,9 +120,9 @@ impl<S: State> Outbox<S> {
     ///
     /// `range` is this peer's forwarding range, if it has been assigned one.
     pub(crate) fn push(&mut self, more: &Part<S::Delta>, range: Option<&AssignedRange>, now: Instant) {
-        let Some(News { at, part, until: waiting }) = &mut self.news else {
+        let Some(PendingUpdates { at, part, until: waiting }) = &mut self.updates else {
             let until = range.map(|range| range.until.clone());
-            self.news = Some(News { at: now, part: more.clone(), until });
+            self.updates = Some(PendingUpdates { at: now, part: more.clone(), until });
             return;
         };
         S::join(&mut part.delta, now.since(*at), Some(more.delta.clone()));
@@ -130,7 +130,7 @@ impl<S: State> Outbox<S> {
         *at = now;
         // The coalesced update gets the larger range, or no range if either update has none.
         *waiting = match (waiting.take(), range) {
-            (Some(until), Some(range)) => Some(ranges::further(&range.peer, until, &range.until)),
+            (Some(until), Some(range)) => Some(ranges::farther_clockwise(&range.peer, until, &range.until)),
             _ => None,
         };
     }
@@ -155,7 +155,7 @@ impl<S: State> Outbox<S> {
         self.members.extend(ids.iter().map(|id| (id.clone(), Cause::Tree)));
         if let Some(AssignedRange { peer, until }) = range {
             let waiting = self.members_until.take().unwrap_or_else(|| until.clone());
-            self.members_until = Some(ranges::further(peer, waiting, until));
+            self.members_until = Some(ranges::farther_clockwise(peer, waiting, until));
         }
     }
 
@@ -168,14 +168,14 @@ impl<S: State> Outbox<S> {
     /// Removes and returns the pending updates and their range end. The time spent in the queue is subtracted
     /// from their TTLs.
     pub(crate) fn take_updates(&mut self, now: Instant) -> Option<(Part<S::Delta>, Option<NodeId>)> {
-        let News { at, mut part, until } = self.news.take()?;
+        let PendingUpdates { at, mut part, until } = self.updates.take()?;
         S::join(&mut part.delta, now.since(at), None);
         Some((part, until))
     }
 
     /// Discards the pending updates. Returns `false` if there were none.
     pub(crate) fn drop_updates(&mut self) -> bool {
-        self.news.take().is_some()
+        self.updates.take().is_some()
     }
 
     /// Returns `true` if a probe is pending.
@@ -185,8 +185,9 @@ impl<S: State> Outbox<S> {
 
     /// Returns `true` if the only pending items are member records that are being broadcast.
     pub(crate) fn has_only_member_updates(&self) -> bool {
-        let tells = self.members.values().all(|cause| *cause == Cause::Tree) && !self.members.is_empty();
-        tells && !self.has_exchange() && !self.survey && !self.has_eager()
+        let has_only_broadcasts =
+            self.members.values().all(|cause| *cause == Cause::Tree) && !self.members.is_empty();
+        has_only_broadcasts && !self.has_exchange() && !self.survey && !self.has_eager()
     }
 
     pub(crate) fn clear(&mut self) {
@@ -201,11 +202,11 @@ impl<S: State> Outbox<S> {
 
     /// Returns `true` if updates or a repair batch are pending.
     pub(crate) fn has_payload(&self) -> bool {
-        self.news.is_some() || self.has_batch()
+        self.updates.is_some() || self.has_batch()
     }
 
     fn has_batch(&self) -> bool {
-        self.delta.as_ref().is_some_and(|owed| owed.push)
+        self.delta.as_ref().is_some_and(|delta| delta.push)
     }
 
     /// Returns `true` if a pending message may not use the tokens that the rate limiter reserves
@@ -219,11 +220,11 @@ impl<S: State> Outbox<S> {
     /// Discards all pending updates, announcements and grafts if any of these lists exceeds `NEWS_MAX`.
     /// Returns `true` if it did.
     pub(crate) fn overflows(&mut self) -> bool {
-        let overflows = self.news.as_ref().is_some_and(|news| news.part.writes.len() > NEWS_MAX)
+        let overflows = self.updates.as_ref().is_some_and(|news| news.part.writes.len() > NEWS_MAX)
             || self.announce.len() > NEWS_MAX
             || self.graft.len() > NEWS_MAX;
         if overflows {
-            self.news = None;
+            self.updates = None;
             self.announce = Vec::new();
             self.graft = Vec::new();
         }

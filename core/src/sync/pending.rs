@@ -18,29 +18,29 @@ use alloc::collections::VecDeque;
 pub(crate) struct Pending<S: State> {
     outboxes: Map<NodeId, Outbox<S>>,
     /// Peers whose outbox or link has changed since their last flush.
-    changed: Set<NodeId>,
+    peers_to_flush: Set<NodeId>,
     /// Peers that are waiting for a token, in one FIFO queue for each purpose.
     waiting: [VecDeque<NodeId>; 2],
     limiter: Limiter,
     /// For each purpose, the number of messages that the last shared token still pays for.
-    shares: [u32; 2],
+    prepaid_messages: [u32; 2],
 }
 
 impl<S: State> Pending<S> {
     pub(crate) fn new(config: LimiterConfig, now: Instant) -> Self {
         Self {
             outboxes: Map::new(),
-            changed: Set::new(),
+            peers_to_flush: Set::new(),
             waiting: Default::default(),
             limiter: Limiter::new(config, now),
-            shares: [0; 2],
+            prepaid_messages: [0; 2],
         }
     }
 
     /// Returns the outbox of `peer`, creating it if necessary, and schedules it to be flushed.
     pub(crate) fn outbox(&mut self, peer: &NodeId) -> &mut Outbox<S> {
-        if !self.changed.contains(peer) {
-            self.changed.insert(peer.clone());
+        if !self.peers_to_flush.contains(peer) {
+            self.peers_to_flush.insert(peer.clone());
         }
         self.outboxes.or_default(peer.clone())
     }
@@ -66,11 +66,11 @@ impl<S: State> Pending<S> {
     }
 
     /// Replaces all pending updates with summaries, so that anti-entropy repair delivers those writes.
-    pub(crate) fn compare_instead(&mut self) {
+    pub(crate) fn replace_updates_with_summaries(&mut self) {
         for (id, outbox) in self.outboxes.iter_mut() {
             if outbox.drop_updates() {
                 outbox.queue_summary(PendingSummary { store: true, cause: Cause::Missed });
-                self.changed.insert(id.clone());
+                self.peers_to_flush.insert(id.clone());
             }
         }
     }
@@ -78,24 +78,24 @@ impl<S: State> Pending<S> {
     /// Discards the pending work for all peers.
     pub(crate) fn clear_all(&mut self) {
         self.outboxes.clear();
-        self.changed.clear();
+        self.peers_to_flush.clear();
     }
 
     /// Schedules a flush for `peer`, whose link may now accept more data.
     pub(crate) fn on_link(&mut self, peer: &NodeId) {
-        self.changed.insert(peer.clone());
+        self.peers_to_flush.insert(peer.clone());
     }
 
     /// Schedules a flush for every non-empty outbox, and removes the empty outboxes of peers without a link.
     pub(crate) fn retry(&mut self, is_linked: impl Fn(&NodeId) -> bool) {
         let non_empty = self.outboxes.iter().filter(|(_, outbox)| !outbox.is_empty());
-        self.changed.extend(non_empty.map(|(id, _)| id.clone()));
+        self.peers_to_flush.extend(non_empty.map(|(id, _)| id.clone()));
         self.outboxes.retain(|id, outbox| !outbox.is_empty() || is_linked(id));
     }
 
     /// Removes and returns the next peer that is scheduled to be flushed.
     pub(crate) fn take_changed(&mut self) -> Option<NodeId> {
-        self.changed.pop_first()
+        self.peers_to_flush.pop_first()
     }
 
     /// Unblocks and returns the longest-waiting peer for which a token is now available. Peers that wait for
@@ -123,7 +123,7 @@ impl<S: State> Pending<S> {
     /// Like `take_token`, but one token pays for as many messages as `peers` returns. A hub could otherwise not send a
     /// single write to hundreds of outbound-only peers within its limit.
     pub(crate) fn take_share(&mut self, purpose: Purpose, peers: impl FnOnce() -> u32, now: Instant) -> bool {
-        let shares = &mut self.shares[queue(purpose)];
+        let shares = &mut self.prepaid_messages[queue(purpose)];
         if *shares == 0 {
             if !self.limiter.take(purpose, now) {
                 return false;
@@ -155,15 +155,15 @@ impl<S: State> Pending<S> {
                 if let Some(outbox) = self.outboxes.get_mut(&id) {
                     outbox.blocked = None;
                 }
-                self.changed.insert(id);
+                self.peers_to_flush.insert(id);
             }
         }
     }
 
     /// Replaces the rate limiter and unblocks all waiting peers.
-    pub(crate) fn limit(&mut self, config: LimiterConfig, now: Instant) {
+    pub(crate) fn set_limiter(&mut self, config: LimiterConfig, now: Instant) {
         self.limiter = Limiter::new(config, now);
-        self.shares = [0; 2];
+        self.prepaid_messages = [0; 2];
         self.unblock();
     }
 

@@ -19,9 +19,9 @@ const BATCH_WAIT_MAX: Duration = Duration::from_secs(16);
 /// The repair in progress, and the peers that wait for their turn.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Repairs {
-    under_way: Option<Repair>,
+    in_progress: Option<Repair>,
     /// Deferred peers, each with the hash of its state if that is known.
-    defer: BTreeMap<NodeId, Option<StateHash>>,
+    deferred_peers: BTreeMap<NodeId, Option<StateHash>>,
     /// When the latest batch of an unfinished repair arrived.
     last_batch_at: Option<Instant>,
     /// Twice the time between the last two batches. A request is not repeated within this time: each repetition
@@ -43,25 +43,25 @@ struct Repair {
 impl Repairs {
     /// Returns the source and the progress of a multi-batch repair.
     pub(crate) fn progress(&self) -> Option<(&NodeId, Progress)> {
-        self.under_way.as_ref().and_then(|repair| Some((&repair.peer, repair.progress?)))
+        self.in_progress.as_ref().and_then(|repair| Some((&repair.peer, repair.progress?)))
     }
 
     /// Returns `true` if no other peer is repairing this node's state.
     pub(crate) fn may_begin(&self, peer: &NodeId, now: Instant) -> bool {
         let is_other = |repair: &Repair| repair.peer != *peer && now < repair.until;
-        !self.under_way.as_ref().is_some_and(is_other)
+        !self.in_progress.as_ref().is_some_and(is_other)
     }
 
     /// Records that this node sends its digest to the peer.
     pub(crate) fn begin(&mut self, peer: &NodeId, now: Instant) {
-        match self.under_way.as_mut().filter(|repair| now < repair.until) {
+        match self.in_progress.as_mut().filter(|repair| now < repair.until) {
             Some(repair) if repair.peer == *peer && repair.progress.is_some() => {
                 repair.requested_until = repair.until.min(now + self.batch_wait);
             }
             Some(_) => {}
             None => {
                 let until = now + ANSWER_TIMEOUT.max(self.batch_wait);
-                self.under_way =
+                self.in_progress =
                     Some(Repair { peer: peer.clone(), progress: None, until, requested_until: until });
             }
         }
@@ -69,7 +69,7 @@ impl Repairs {
 
     /// Returns `true` if the peer has been sent this node's digest and has not responded yet.
     pub(crate) fn is_requested(&self, peer: &NodeId, now: Instant) -> bool {
-        self.under_way.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.requested_until)
+        self.in_progress.as_ref().is_some_and(|repair| repair.peer == *peer && now < repair.requested_until)
     }
 
     /// Returns `true` if this peer is expected to send the next batch of an unfinished repair.
@@ -79,15 +79,17 @@ impl Repairs {
 
     /// Defers the comparison with a peer until the current repair has ended.
     pub(crate) fn defer(&mut self, peer: &NodeId, hash: Option<StateHash>) {
-        self.defer.insert(peer.clone(), hash);
+        self.deferred_peers.insert(peer.clone(), hash);
     }
 
     /// Returns the deferred peers if no repair is in progress. Peers whose hash equals `skip` are left out.
     pub(crate) fn take_deferred(&mut self, skip: Option<StateHash>, now: Instant) -> Vec<NodeId> {
-        if self.defer.is_empty() || self.under_way.as_ref().is_some_and(|repair| now < repair.until) {
+        if self.deferred_peers.is_empty()
+            || self.in_progress.as_ref().is_some_and(|repair| now < repair.until)
+        {
             return Vec::new();
         }
-        let defer = core::mem::take(&mut self.defer).into_iter();
+        let defer = core::mem::take(&mut self.deferred_peers).into_iter();
         defer.filter(|(_, hash)| skip.is_none() || *hash != skip).map(|(peer, _)| peer).collect()
     }
 
@@ -98,7 +100,7 @@ impl Repairs {
                 let interval = self.last_batch_at.replace(now).map_or(Duration::ZERO, |at| now.since(at));
                 self.batch_wait = (interval * 2).min(BATCH_WAIT_MAX);
                 let until = now + PAGE_TIMEOUT.max(self.batch_wait);
-                self.under_way =
+                self.in_progress =
                     Some(Repair { peer: peer.clone(), progress: more, until, requested_until: now });
             }
             None => self.on_peer_lost(peer),
@@ -106,14 +108,14 @@ impl Repairs {
     }
 
     /// Records that the peer responded to this node's digest without a batch.
-    pub(crate) fn on_nothing(&mut self, peer: &NodeId) {
-        self.under_way.take_if(|repair| repair.peer == *peer && repair.progress.is_none());
+    pub(crate) fn on_empty_response(&mut self, peer: &NodeId) {
+        self.in_progress.take_if(|repair| repair.peer == *peer && repair.progress.is_none());
     }
 
     /// Ends the repair if this peer is its source.
     pub(crate) fn on_peer_lost(&mut self, peer: &NodeId) {
-        self.under_way.take_if(|repair| repair.peer == *peer);
-        if self.under_way.is_none() {
+        self.in_progress.take_if(|repair| repair.peer == *peer);
+        if self.in_progress.is_none() {
             self.last_batch_at = None;
             self.batch_wait = Duration::ZERO;
         }
@@ -121,7 +123,7 @@ impl Repairs {
 
     /// Ends a repair that has timed out. The store keeps its cursor, so any peer can continue it.
     pub(crate) fn on_round(&mut self, now: Instant) {
-        self.under_way.take_if(|repair| now >= repair.until);
+        self.in_progress.take_if(|repair| now >= repair.until);
     }
 }
 

@@ -63,7 +63,7 @@ impl Limiter {
         if matches!(self.config, LimiterConfig::Unlimited) {
             return true;
         }
-        let granted = self.microtokens >= self.needed(purpose);
+        let granted = self.microtokens >= self.required_microtokens(purpose);
         if granted {
             self.microtokens -= TOKEN;
         }
@@ -83,7 +83,7 @@ impl Limiter {
     /// Returns the earliest time at which a token is available for this purpose, which may be in the past.
     /// Returns `None` if none will ever be.
     pub fn ready_at(&self, purpose: Purpose) -> Option<Instant> {
-        let missing = self.needed(purpose).saturating_sub(self.microtokens);
+        let missing = self.required_microtokens(purpose).saturating_sub(self.microtokens);
         match self.config {
             LimiterConfig::Unlimited => Some(self.since),
             _ if missing == 0 => Some(self.since),
@@ -101,7 +101,7 @@ impl Limiter {
         self.config
     }
 
-    fn needed(&self, purpose: Purpose) -> u64 {
+    fn required_microtokens(&self, purpose: Purpose) -> u64 {
         let reserve = match self.config {
             LimiterConfig::Unlimited => 0,
             LimiterConfig::Bucket { reserve, .. } | LimiterConfig::Window { reserve, .. } => reserve,

@@ -68,7 +68,7 @@ pub(crate) struct Link {
     /// The sizes of the frames that the driver has not yet reported as written.
     unsent: VecDeque<u32>,
     /// The peer's name, if it is a browser client, which may submit only its own writes and its own record.
-    pub(crate) guest: Option<NodeId>,
+    pub(crate) browser_peer: Option<NodeId>,
     /// Whether this node has sent its `Hello`.
     has_sent_hello: bool,
     /// The feature bits from the peer's `Hello`.
@@ -115,15 +115,15 @@ pub(crate) struct Links {
     table: Map<LinkId, Link>,
     /// The established links of each peer, with the preferred link first.
     by_peer: Map<NodeId, Vec<LinkId>>,
-    dialed: u64,
+    dial_count: u64,
     /// The number of links that have ever been established.
-    established: u64,
-    /// The value of `established` when a link broke, if no message has been received since.
+    established_count: u64,
+    /// The value of `established_count` when a link broke, if no message has been received since.
     broken_at: Option<u64>,
     /// The end of each peer's backoff after a failed dial.
     back_off: Map<NodeId, Instant>,
     /// Members at whose address a different node responded. They are not dialled at that address again.
-    reused: Map<NodeId, Option<Address>>,
+    reused_addresses: Map<NodeId, Option<Address>>,
 }
 
 impl Links {
@@ -132,29 +132,29 @@ impl Links {
     }
 
     /// Returns the number of links to browser clients, which have a separate limit.
-    pub(crate) fn to_browser_clients(&self) -> u32 {
-        self.table.values().filter(|link| link.guest.is_some()).count() as u32
+    pub(crate) fn browser_link_count(&self) -> u32 {
+        self.table.values().filter(|link| link.browser_peer.is_some()).count() as u32
     }
 
     /// Returns the number of links to outbound-only peers, which have a separate limit.
-    pub(crate) fn to_outbound_only(&self) -> u32 {
+    pub(crate) fn outbound_only_link_count(&self) -> u32 {
         self.table.values().filter(|link| link.features & wire::OUTBOUND_ONLY != 0).count() as u32
     }
 
     /// Returns `true` if the peer is connected and outbound-only.
     pub(crate) fn is_outbound_only(&self, peer: &NodeId) -> bool {
-        self.can(peer, wire::OUTBOUND_ONLY)
+        self.supports(peer, wire::OUTBOUND_ONLY)
     }
 
     /// Returns how long a connected peer has sent nothing.
-    pub(crate) fn silence(&self, peer: &NodeId, now: Instant) -> Option<Duration> {
+    pub(crate) fn time_since_received(&self, peer: &NodeId, now: Instant) -> Option<Duration> {
         let link = self.table.get(&self.preferred(peer)?)?;
         Some(now.since(link.received_at))
     }
 
     /// Returns the number of links that count towards `links_max`.
-    pub(crate) fn to_nodes(&self) -> u32 {
-        self.len() - self.to_browser_clients() - self.to_outbound_only()
+    pub(crate) fn node_link_count(&self) -> u32 {
+        self.len() - self.browser_link_count() - self.outbound_only_link_count()
     }
 
     /// Returns the number of links that this node has dialled.
@@ -172,13 +172,13 @@ impl Links {
     }
 
     /// Returns the established links to a peer, with the preferred link first.
-    pub(crate) fn with(&self, peer: &NodeId) -> &[LinkId] {
+    pub(crate) fn established_to(&self, peer: &NodeId) -> &[LinkId] {
         self.by_peer.get(peer).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the link to send on. Both ends choose the same one.
     pub(crate) fn preferred(&self, peer: &NodeId) -> Option<LinkId> {
-        self.with(peer).first().copied()
+        self.established_to(peer).first().copied()
     }
 
     /// Returns the incarnation from the peer's handshake on the preferred link.
@@ -200,8 +200,8 @@ impl Links {
 
     /// Adds an outgoing link and returns its ID.
     pub(crate) fn dial(&mut self, target: Target, now: Instant) -> LinkId {
-        self.dialed += 1;
-        let id = LinkId::Dialed(self.dialed);
+        self.dial_count += 1;
+        let id = LinkId::Dialed(self.dial_count);
         self.insert(id, Some(target), now);
         id
     }
@@ -224,7 +224,7 @@ impl Links {
                 used_at: now,
                 received_at: now,
                 unsent,
-                guest: None,
+                browser_peer: None,
                 has_sent_hello: false,
                 features: 0,
                 is_first_contact: false,
@@ -254,13 +254,15 @@ impl Links {
     /// Marks the link as belonging to the browser client `name`.
     pub(crate) fn on_browser_client(&mut self, id: LinkId, name: NodeId) {
         if let Some(link) = self.table.get_mut(&id) {
-            link.guest = Some(name);
+            link.browser_peer = Some(name);
         }
     }
 
     /// Returns `true` if any link to the peer marks it as a browser client.
     pub(crate) fn is_browser_client(&self, peer: &NodeId) -> bool {
-        self.with(peer).iter().any(|id| self.table.get(id).is_some_and(|link| link.guest.is_some()))
+        self.established_to(peer)
+            .iter()
+            .any(|id| self.table.get(id).is_some_and(|link| link.browser_peer.is_some()))
     }
 
     /// Resets the link's idle timer.
@@ -294,13 +296,13 @@ impl Links {
 
     /// Marks the link as established after the peer's `Hello`.
     pub(crate) fn establish(&mut self, id: LinkId, own: &NodeId, peer: &NodeId, incarnation: Incarnation) {
-        self.established += 1;
+        self.established_count += 1;
         if let Some(link) = self.table.get_mut(&id) {
             link.state = LinkState::Established { peer: peer.clone(), incarnation };
-            link.number = self.established;
+            link.number = self.established_count;
         }
         self.back_off.remove(peer);
-        self.reused.remove(peer);
+        self.reused_addresses.remove(peer);
         let dialed_here_is_preferred = own < peer;
         let links = self.by_peer.or_default(peer.clone());
         links.push(id);
@@ -321,7 +323,7 @@ impl Links {
     }
 
     /// Returns `true` if the peer announced all of these features on the preferred link.
-    pub(crate) fn can(&self, peer: &NodeId, features: u64) -> bool {
+    pub(crate) fn supports(&self, peer: &NodeId, features: u64) -> bool {
         let link = self.preferred(peer).and_then(|link| self.table.get(&link));
         link.is_some_and(|link| link.features & features == features)
     }
@@ -330,7 +332,7 @@ impl Links {
     /// received.
     pub(crate) fn on_broken(&mut self) -> bool {
         let is_first = self.broken_at.is_none();
-        self.broken_at.get_or_insert(self.established);
+        self.broken_at.get_or_insert(self.established_count);
         is_first
     }
 
@@ -361,7 +363,7 @@ impl Links {
     }
 
     /// Returns the member that this link is dialling, if it is not yet connected.
-    pub(crate) fn dialled(&self, id: LinkId) -> Option<NodeId> {
+    pub(crate) fn dialled_peer(&self, id: LinkId) -> Option<NodeId> {
         let link = self.table.get(&id).filter(|link| link.state == LinkState::Dialing)?;
         link.peer_or_target().cloned()
     }
@@ -388,17 +390,17 @@ impl Links {
 
     /// Records that a different node responded at the peer's address.
     pub(crate) fn on_address_reused(&mut self, peer: &NodeId, address: Option<Address>) {
-        self.reused.insert(peer.clone(), address);
+        self.reused_addresses.insert(peer.clone(), address);
     }
 
     /// Returns `true` if a different node responded at this address of the peer.
     pub(crate) fn is_address_reused(&self, peer: &NodeId, address: &Option<Address>) -> bool {
-        self.reused.get(peer) == Some(address)
+        self.reused_addresses.get(peer) == Some(address)
     }
 
     /// Discards the state of a purged member.
     pub(crate) fn forget(&mut self, peer: &NodeId) {
-        self.reused.remove(peer);
+        self.reused_addresses.remove(peer);
     }
 
     /// Returns the links to close because they are idle and unneeded, or because their handshake timed out.

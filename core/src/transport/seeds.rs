@@ -19,7 +19,7 @@ pub(crate) struct Seeds(Vec<Seed>);
 pub(crate) struct Seed {
     pub(crate) address: Address,
     /// The node that last responded at this address.
-    pub(crate) found: Option<NodeId>,
+    pub(crate) last_responder: Option<NodeId>,
     failures: u32,
     retry_at: Instant,
     /// Whether the address leads to this node itself.
@@ -33,7 +33,7 @@ impl Seeds {
             let failures = 0;
             let retry_at = Instant::ZERO;
             let is_self = false;
-            self.0.push(Seed { address, found, failures, retry_at, is_self });
+            self.0.push(Seed { address, last_responder: found, failures, retry_at, is_self });
         }
     }
 
@@ -66,7 +66,7 @@ impl Seeds {
     pub(crate) fn on_found(&mut self, address: &Address, node: &NodeId) {
         if let Some(seed) = self.seed(address) {
             seed.failures = 0;
-            seed.found = Some(node.clone());
+            seed.last_responder = Some(node.clone());
         }
     }
 
@@ -80,12 +80,12 @@ impl Seeds {
     /// Returns the node that last responded at the address.
     pub(crate) fn found_at<'a>(&'a self, address: &Address, own: &'a NodeId) -> Option<&'a NodeId> {
         let seed = self.0.iter().find(|seed| seed.address == *address)?;
-        if seed.is_self { Some(own) } else { seed.found.as_ref() }
+        if seed.is_self { Some(own) } else { seed.last_responder.as_ref() }
     }
 
     /// Returns the addresses at which no node has responded yet.
     pub(crate) fn unanswered(&self) -> impl Iterator<Item = &Address> {
-        self.0.iter().filter(|seed| !seed.is_self && seed.found.is_none()).map(|seed| &seed.address)
+        self.0.iter().filter(|seed| !seed.is_self && seed.last_responder.is_none()).map(|seed| &seed.address)
     }
 
     /// Returns `true` if every seed leads to this node itself.
@@ -95,7 +95,7 @@ impl Seeds {
 
     /// Returns `true` if another node has responded at one of the addresses.
     pub(crate) fn has_found_any(&self) -> bool {
-        self.0.iter().any(|seed| seed.found.is_some())
+        self.0.iter().any(|seed| seed.last_responder.is_some())
     }
 
     fn seed(&mut self, address: &Address) -> Option<&mut Seed> {

@@ -71,14 +71,14 @@ pub(crate) fn encode_with<D: Serialize, X: Serialize>(
         #[cfg(feature = "json")]
         Codec::Json if *extensions == Extensions::default() => json(frame),
         #[cfg(feature = "json")]
-        Codec::Json => json(&Whole { number: frame.number, message: &frame.message, extensions }),
+        Codec::Json => json(&JsonFrame { number: frame.number, message: &frame.message, extensions }),
     }
 }
 
 /// The JSON form of a frame with extensions.
 #[cfg(feature = "json")]
 #[derive(Serialize, Deserialize)]
-struct Whole<M, T> {
+struct JsonFrame<M, T> {
     number: u64,
     message: M,
     /// The frame's optional extension fields. The JSON name is `delivery`, because release 0.1.1 used that
@@ -203,8 +203,10 @@ where
             Ok(Some((Frame { number, message }, extensions)))
         }
         #[cfg(feature = "json")]
-        Codec::Json => match serde_json::from_slice::<Whole<Message<D, X>, Extensions>>(bytes) {
-            Ok(Whole { number, message, extensions }) => Ok(Some((Frame { number, message }, extensions))),
+        Codec::Json => match serde_json::from_slice::<JsonFrame<Message<D, X>, Extensions>>(bytes) {
+            Ok(JsonFrame { number, message, extensions }) => {
+                Ok(Some((Frame { number, message }, extensions)))
+            }
             Err(_) if is_unknown(bytes) => Ok(None),
             Err(error) => Err(malformed(alloc::format!("failed to decode a frame: {error}"))),
         },

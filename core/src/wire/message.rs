@@ -358,7 +358,7 @@ pub fn update_bytes_max(member: &Member) -> usize {
 
 /// Deserializes a list of member records. Fails if their estimated total size exceeds the frame size limit.
 fn read_members<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Record<MemberUpdate>>, D::Error> {
-    record::upto(d, FRAME_BYTES_MAX, |Record(told): &Record<MemberUpdate>| update_bytes_max(&told.member))
+    record::upto(d, FRAME_BYTES_MAX, |Record(update): &Record<MemberUpdate>| update_bytes_max(&update.member))
 }
 
 /// One step of a member list comparison. Each list is divided into hash buckets by member name. The variants

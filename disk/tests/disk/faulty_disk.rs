@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 const SECTOR: usize = 512;
 
 #[derive(Debug, Clone)]
-enum Change {
+enum FileOperation {
     Length(usize),
     Write { offset: usize, bytes: Vec<u8> },
 }
@@ -21,15 +21,15 @@ pub(crate) struct FaultyDisk(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
-    dice: Rng,
+    rng: Rng,
     /// The content of the file as a running process sees it, including unsynced writes.
     file: Vec<u8>,
     /// The content of the file as of the last sync. It survives a power failure.
     flushed: Vec<u8>,
     /// The changes since the last sync.
-    unflushed: Vec<Change>,
+    unflushed: Vec<FileOperation>,
     /// Number of further writes or resizes until the power fails, or `None` if no failure is scheduled.
-    fuse: Option<u64>,
+    writes_until_failure: Option<u64>,
     /// Maximum length of the file.
     space: usize,
     /// Probability that a sync does nothing, in parts per million.
@@ -40,11 +40,11 @@ struct State {
 impl FaultyDisk {
     pub(crate) fn new(seed: u64) -> Self {
         let state = State {
-            dice: Rng::new(seed),
+            rng: Rng::new(seed),
             file: Vec::new(),
             flushed: Vec::new(),
             unflushed: Vec::new(),
-            fuse: None,
+            writes_until_failure: None,
             space: usize::MAX,
             lazy_ppm: 0,
             set_aside: 0,
@@ -58,7 +58,7 @@ impl FaultyDisk {
 
     /// Makes the power fail after `changes` further writes or resizes.
     pub(crate) fn fail_after(&self, changes: u64) {
-        self.state().fuse = Some(changes);
+        self.state().writes_until_failure = Some(changes);
     }
 
     pub(crate) fn limit_space(&self, space: usize) {
@@ -80,13 +80,13 @@ impl FaultyDisk {
         let mut left = std::mem::take(&mut state.flushed);
         for change in std::mem::take(&mut state.unflushed) {
             match change {
-                Change::Length(length) if state.dice.chance(500_000) => left.resize(length, 0),
-                Change::Length(_) => {}
-                Change::Write { offset, bytes } => {
+                FileOperation::Length(length) if state.rng.chance(500_000) => left.resize(length, 0),
+                FileOperation::Length(_) => {}
+                FileOperation::Write { offset, bytes } => {
                     // A write is lost, complete or torn, with equal probability.
-                    let odds = [0, 1_000_000, 500_000][state.dice.below(3) as usize];
+                    let odds = [0, 1_000_000, 500_000][state.rng.below(3) as usize];
                     for (at, sector) in (offset..).step_by(SECTOR).zip(bytes.chunks(SECTOR)) {
-                        if at + sector.len() <= left.len() && state.dice.chance(odds) {
+                        if at + sector.len() <= left.len() && state.rng.chance(odds) {
                             left[at..at + sector.len()].copy_from_slice(sector);
                         }
                     }
@@ -95,24 +95,24 @@ impl FaultyDisk {
         }
         state.file = left.clone();
         state.flushed = left;
-        state.fuse = None;
+        state.writes_until_failure = None;
     }
 
     /// Simulates killing the process: further writes fail, but earlier writes are kept.
     pub(crate) fn kill(&self) {
-        self.state().fuse = Some(0);
+        self.state().writes_until_failure = Some(0);
     }
 
     pub(crate) fn revive(&self) {
-        self.state().fuse = None;
+        self.state().writes_until_failure = None;
     }
 
     /// Flips a random bit.
     pub(crate) fn flip(&self) {
         let state = &mut *self.state();
         if !state.file.is_empty() {
-            let at = state.dice.below(state.file.len() as u64) as usize;
-            let bit = 1 << state.dice.below(8);
+            let at = state.rng.below(state.file.len() as u64) as usize;
+            let bit = 1 << state.rng.below(8);
             state.file[at] ^= bit;
             state.flushed = state.file.clone();
         }
@@ -133,21 +133,21 @@ impl FaultyDisk {
 }
 
 impl State {
-    fn change(&mut self, change: Change) -> Result<(), BackendError> {
-        match &mut self.fuse {
+    fn change(&mut self, change: FileOperation) -> Result<(), BackendError> {
+        match &mut self.writes_until_failure {
             Some(0) => return Err(io::Error::other("the power has failed").into()),
             Some(left) => *left -= 1,
             None => {}
         }
         let length = match &change {
-            Change::Length(length) => *length,
-            Change::Write { offset, bytes } => (offset + bytes.len()).max(self.file.len()),
+            FileOperation::Length(length) => *length,
+            FileOperation::Write { offset, bytes } => (offset + bytes.len()).max(self.file.len()),
         };
         if length > self.space.max(self.file.len()) {
             return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
         self.file.resize(length, 0);
-        if let Change::Write { offset, bytes } = &change {
+        if let FileOperation::Write { offset, bytes } = &change {
             self.file[*offset..offset + bytes.len()].copy_from_slice(bytes);
         }
         self.unflushed.push(change);
@@ -170,15 +170,15 @@ impl StorageBackend for FaultyDisk {
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        self.state().change(Change::Length(len as usize))
+        self.state().change(FileOperation::Length(len as usize))
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
         let state = &mut *self.state();
-        if state.fuse == Some(0) {
+        if state.writes_until_failure == Some(0) {
             return Err(io::Error::other("the power has failed").into());
         }
-        if !state.dice.chance(state.lazy_ppm) {
+        if !state.rng.chance(state.lazy_ppm) {
             state.flushed = state.file.clone();
             state.unflushed.clear();
         }
@@ -186,7 +186,7 @@ impl StorageBackend for FaultyDisk {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.state().change(Change::Write { offset: offset as usize, bytes: data.to_vec() })
+        self.state().change(FileOperation::Write { offset: offset as usize, bytes: data.to_vec() })
     }
 }
 
@@ -199,7 +199,7 @@ impl Medium for FaultyDisk {
 
     fn set_aside(&self) -> io::Result<String> {
         let state = &mut *self.state();
-        if state.fuse == Some(0) {
+        if state.writes_until_failure == Some(0) {
             return Err(io::Error::other("the power has failed"));
         }
         state.file.clear();

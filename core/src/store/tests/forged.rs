@@ -7,7 +7,7 @@ use crate::state::hlc::Hlc;
 use crate::store::context::Seen;
 use crate::store::delta::{Delta, PageWrite, Rumor, WriterContext};
 use crate::store::entry_key::Place;
-use crate::store::write::{Content, Dot, Sent};
+use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Kind, Limits, SEQUENCE_MAX, Saved, Store, Value, WriteError};
 use crate::time::Duration;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use alloc::{format, vec};
 use proptest::prelude::*;
 
 fn forged(place: Place, dot: Dot, content: Content) -> Delta {
-    let sent = Sent { dot, stamp: Hlc::default(), left: None, content };
+    let sent = WireWrite { dot, stamp: Hlc::default(), left: None, content };
     let rumor =
         Rumor { place, writes: vec![sent], passed: Vec::new(), replaced: Vec::new(), only_whole: false };
     Delta { writers: vec![writer("a", 1)], rumors: vec![rumor], page: None }
@@ -92,15 +92,15 @@ fn duplicate_dot_keeps_store_consistent() {
 
 /// Returns a write to the register `name` that expires after `seconds`. All returned writes have the same
 /// write ID, which no correct node would produce.
-fn short(name: &str, seconds: u64) -> (Place, Sent) {
+fn short(name: &str, seconds: u64) -> (Place, WireWrite) {
     let stamp = Hlc::default();
     let left = Some(Duration::from_secs(seconds));
-    let sent = Sent { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
+    let sent = WireWrite { dot: Dot { writer: 0, sequence: 1 }, stamp, left, content: value(1) };
     (Place::new(&key(name), Kind::Register, ""), sent)
 }
 
 /// Merges a forged repair batch that contains `writes` as writes of node `m`.
-fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
+fn take_page(store: &mut Store, writes: &[(Place, WireWrite)]) {
     let mut delta = answer(&super::store("b"), &store.request(None));
     let m = delta.writers.len() as u32;
     delta.writers.push(writer("m", 1));
@@ -109,14 +109,14 @@ fn take_page(store: &mut Store, writes: &[(Place, Sent)]) {
     seen.add_one(1);
     page.context.push(WriterContext { writer: m, seen, purged: 0 });
     for (place, sent) in writes {
-        let sent = Sent { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
+        let sent = WireWrite { dot: Dot { writer: m, sequence: 1 }, ..sent.clone() };
         page.entries.push((place.clone(), vec![PageWrite::Missed(sent.clone()), PageWrite::Missed(sent)]));
     }
     store.merge(delta, None, second(1)).expect("well-formed");
     assert_sound(store);
 }
 
-fn take_rumor(store: &mut Store, (place, sent): (Place, Sent)) {
+fn take_rumor(store: &mut Store, (place, sent): (Place, WireWrite)) {
     let mut delta = forged(place, sent.dot, sent.content.clone());
     delta.writers = vec![writer("m", 1)];
     delta.rumors[0].writes = vec![sent.clone(), sent];
@@ -243,7 +243,8 @@ fn overly_fragmented_context_is_rejected() {
         let mut delta = answer(&store("b"), &question);
         delta.writers.push(writer("x", 1));
         let context = &mut delta.page.as_mut().expect("the response has a batch").context;
-        context.push((delta.writers.len() as u32 - 1, postcard::from_bytes(&seen).expect("in order"), 0));
+        let seen = postcard::from_bytes(&seen).expect("in order");
+        context.push(WriterContext { writer: delta.writers.len() as u32 - 1, seen, purged: 0 });
         a.merge(delta, None, second(1)).is_ok()
     };
     assert!(take(100_000, 0));
@@ -259,8 +260,8 @@ fn purge_mark_is_clamped_to_last_seen_write() {
     let mut b = store("b");
     b.set(&key("k"), number(1), None, second(1)).expect("unused key");
     let mut delta = answer(&b, &a.request(None));
-    for (.., purged) in &mut delta.page.as_mut().expect("the response has a batch").context {
-        *purged = u32::MAX;
+    for context in &mut delta.page.as_mut().expect("the response has a batch").context {
+        context.purged = u32::MAX;
     }
     a.merge(delta, None, second(1)).expect("well-formed");
     assert_eq!(a.purged(&writer("b", 1)), 1);

@@ -105,18 +105,18 @@ fn assert_sound(store: &Store) {
     assert!(store.entries.iter().is_sorted_by(|(a, _), (b, _)| a < b), "2: index of entry keys");
     let ending = |is_listed: fn(&Write) -> bool| -> BTreeSet<(Instant, Dot)> {
         let listed = writes().filter(|(_, write)| is_listed(write));
-        listed.map(|(_, write)| (write.ends, write.dot)).collect()
+        listed.map(|(_, write)| (write.expires_at, write.dot)).collect()
     };
     let is_taken = |write: &Write| matches!(write.content, Content::Taken(_));
     assert_eq!(
         *store.expiring,
-        ending(|write| !write.content.is_delete() && write.ends != NEVER),
+        ending(|write| !write.content.is_delete() && write.expires_at != NEVER),
         "3: expiry index"
     );
-    assert_eq!(*store.deletes, ending(|write| write.content == Content::Deleted), "3: tombstone index");
-    assert_eq!(*store.taken, ending(is_taken), "3: counter tombstone index");
+    assert_eq!(*store.tombstones, ending(|write| write.content == Content::Deleted), "3: tombstone index");
+    assert_eq!(*store.counter_tombstones, ending(is_taken), "3: counter tombstone index");
     let is_seen = |(place, write): (&Place, &Write)| {
-        store.context.contains(write.dot, place) || store.doubt.contains(write.dot)
+        store.context.contains(write.dot, place) || store.unconfirmed.contains(write.dot)
     };
     assert_eq!(writes().find(|write| !is_seen(*write)), None, "4: each stored write is seen or unconfirmed");
     let mut len = 0;
@@ -138,7 +138,7 @@ fn assert_sound(store: &Store) {
     let values = || writes().filter(|(_, write)| !write.content.is_delete());
     let bytes = values().map(|(place, write)| place.as_str().len() + write.content.len()).sum::<usize>();
     assert_eq!(store.bytes(), bytes, "5: size of values");
-    let lasting = values().filter(|(_, write)| write.ends == NEVER);
+    let lasting = values().filter(|(_, write)| write.expires_at == NEVER);
     let hash = |(place, write): (&Place, &Write)| part(place.as_str(), &[store.context.hash_dot(write.dot)]);
     assert_eq!(store.contents.0, lasting.map(hash).fold(0, |all, one| all ^ one), "5: hash of values");
     let seen = store.context.iter().map(|(_, known)| (known.hash(), known.seen.count()));

@@ -18,7 +18,7 @@ use crate::state::key::{Key, Kind};
 use crate::store::delta::{Delta, Question, Rumor};
 use crate::store::entry_key::Place;
 use crate::store::value::Value;
-use crate::store::write::{Content, Dot, Sent};
+use crate::store::write::{Content, Dot, WireWrite};
 use crate::store::{Limits, Merged, Saved, Store, counter};
 use crate::time::{Duration, Instant};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -199,7 +199,7 @@ impl Attack {
         };
         let rumors = merged.news.iter().flat_map(|news| &news.delta.rumors).cloned().collect::<Vec<Rumor>>();
         for Rumor { place, writes, .. } in rumors {
-            let [Sent { dot, content, .. }] = &writes[..] else {
+            let [WireWrite { dot, content, .. }] = &writes[..] else {
                 panic!("a local rumor has exactly one write")
             };
             let replaced = before.remove(&place).unwrap_or_default();
@@ -342,7 +342,8 @@ impl Attack {
                     store.entries.place_of(*dot).expect("stored").kind() != Kind::Counter
                         || !self.are_counters_exact()
                 };
-                let deletes: Vec<Dot> = store.deletes.iter().map(|(_, dot)| *dot).filter(is_free).collect();
+                let deletes: Vec<Dot> =
+                    store.tombstones.iter().map(|(_, dot)| *dot).filter(is_free).collect();
                 if !deletes.is_empty() {
                     let dot = deletes[self.rng.below(deletes.len() as u64) as usize];
                     self.stores[node].purge(dot);
@@ -361,7 +362,7 @@ impl Attack {
             .place_of(dot)
             .is_some_and(|place| store.entry(place).iter().any(|w| w.dot == dot && !w.content.is_delete()))
         {
-            store.end(dot);
+            store.expire_write(dot);
         }
     }
 
@@ -404,7 +405,7 @@ impl Attack {
     ///
     /// Several passes are needed. The first pass may only finish a repair that was already in progress, and a
     /// repair can unblock a buffered rumor, whose write must then be replicated too.
-    fn settle(&mut self) {
+    fn settle_after_batch(&mut self) {
         for _ in 0..4 {
             for node in 0..self.stores.len() {
                 for peer in (0..self.stores.len()).filter(|peer| *peer != node) {
@@ -457,7 +458,7 @@ fn attack(seed: u64) {
         attack.step(odds);
         attack.check(false);
     }
-    attack.settle();
+    attack.settle_after_batch();
 }
 
 /// Set `ATTACK=n` to run only seed `n`. To run more seeds, use `ATTACKS=200000 cargo test --release -p

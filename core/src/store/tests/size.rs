@@ -354,7 +354,7 @@ fn value_lost_through_corruption_is_restored() {
     for (store, name) in [(&mut b, "k150"), (&mut a, "k007")] {
         let place = Place::new(&key(name), Kind::Register, "");
         let dots: Vec<Dot> = store.entry(&place).iter().map(|write| write.dot).collect();
-        store.change(&place, &dots, Vec::new());
+        store.change_entry(&place, &dots, Vec::new());
     }
     assert_ne!(a.version(), b.version());
     for _ in 0..3 {
@@ -494,7 +494,7 @@ fn delete_purged_on_one_replica_still_reaches_a_third() {
 fn outstanding_requests_are_bounded_by_writer_count() {
     let limits = Limits { asked_of: 500, ..Limits::default() };
     let mut a = Store::with_limits(writer("a", 1), limits);
-    let asked = |a: &Store| a.questions.len();
+    let asked = |a: &Store| a.sent_requests.len();
     for n in 0..100 {
         a.request(None);
         deliver(
