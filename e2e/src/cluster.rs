@@ -1,29 +1,13 @@
-//! Starts a cluster of real nodes on loopback with `rumormill demo`.
+//! A demo cluster that serves the dashboard under test, and an asynchronous client for its HTTP API.
 
-use crate::{child::Guard, server::shell, settings, timing, wait::until};
+use crate::{server::shell, settings, timing, wait::until};
+use rumormill_testkit::{Demo, testing::LIMIT};
 use serde_json::Value;
-use std::{
-    net::{Ipv4Addr, TcpListener},
-    sync::atomic::{AtomicU16, Ordering},
-    time::Duration,
-};
-
-/// Maximum startup time of a node. It allows for a machine that is also compiling.
-pub(crate) const START_LIMIT: Duration = Duration::from_secs(30);
-
-/// The range of ports that nodes listen on, as its first port and its length.
-const PORT_LEAST: u16 = 12_000;
-const PORTS: u16 = 8_000;
-
-/// The distance between the first ports of clusters. It exceeds the size of any test cluster.
-const PORTS_APART: u16 = 32;
 
 /// A running `rumormill demo`. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Cluster {
-    guard: Guard,
-    first_port: u16,
-    nodes: u16,
+    demo: Demo,
     http: reqwest::Client,
     /// The admin token for the requests of the test, if the cluster has a key.
     token: Option<String>,
@@ -50,24 +34,11 @@ impl Cluster {
 
     async fn start(nodes: u16, arguments: &[&str]) -> Self {
         timing::count();
-        let first_port = consecutive_ports(nodes);
-        let listen = format!("127.0.0.1:{first_port}");
         let mut command = settings::node_binary();
-        command.args(["demo", "--no-open", "--nodes", &nodes.to_string(), "--listen", &listen]);
         command.env("RUMORMILL_PAGE", settings::dist());
-        let guard = Guard::start("rumormill demo", command.args(arguments));
-        let mut cluster = Self { guard, first_port, nodes, http: reqwest::Client::new(), token: None };
-        for node in 0..nodes {
-            let healthz = format!("{}healthz", cluster.url(node));
-            let http = cluster.http.clone();
-            until(&format!("node {node} to respond"), START_LIMIT, async || {
-                cluster.guard.assert_running();
-                let answer = http.get(&healthz).send().await.ok()?;
-                answer.status().is_success().then_some(())
-            })
-            .await;
-        }
-        cluster
+        let mut demo = Demo::spawn(command, nodes, arguments);
+        until("all nodes to respond", LIMIT, async || demo.is_listening().then_some(())).await;
+        Self { demo, http: reqwest::Client::new(), token: None }
     }
 
     /// Makes later requests with an admin token that has this name.
@@ -77,22 +48,22 @@ impl Cluster {
 
     /// Returns the number of nodes that were started.
     pub fn nodes(&self) -> u16 {
-        self.nodes
+        self.demo.nodes
     }
 
     /// Returns the URL of a node's dashboard. Nodes are numbered from 0.
     pub fn url(&self, node: u16) -> String {
-        format!("http://127.0.0.1:{}/", self.first_port + node)
+        format!("http://{}/", self.demo.address(node))
     }
 
     /// Returns the output of the process so far.
     pub fn output(&self) -> Vec<String> {
-        self.guard.lines()
+        self.demo.guard.lines()
     }
 
     /// Returns the ID of the `demo` process.
     pub fn process_id(&self) -> u32 {
-        self.guard.id()
+        self.demo.guard.running.id()
     }
 
     /// Sends `GET /api/v1/{path}` to a node. Returns `None` unless the request succeeds.
@@ -120,17 +91,4 @@ impl Cluster {
             None => request,
         }
     }
-}
-
-/// Returns the first of `count` consecutive free ports. They are below the ephemeral range (from 32768 on
-/// Linux and 49152 elsewhere), where an outgoing connection could take a port at any time.
-pub(crate) fn consecutive_ports(count: u16) -> u16 {
-    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-    // Concurrent tests start their search at different ports.
-    static BEGUN: AtomicU16 = AtomicU16::new(0);
-    let start = BEGUN.fetch_add(PORTS_APART, Ordering::Relaxed);
-    let mut firsts = (0..PORTS).step_by(count.into()).map(|at| PORT_LEAST + start.wrapping_add(at) % PORTS);
-    let first =
-        firsts.find(|first| (*first..*first + count).map(bind).collect::<Result<Vec<_>, _>>().is_ok());
-    first.unwrap_or_else(|| panic!("failed to find {count} consecutive free ports"))
 }

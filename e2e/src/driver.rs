@@ -1,6 +1,7 @@
 //! Starts a WebDriver server on a free port.
 
-use crate::{child::Guard, settings, wait::until};
+use crate::{settings, wait::until};
+use rumormill_testkit::Guard;
 use std::{path::Path, process::Command, time::Duration};
 
 /// Maximum number of attempts to start the driver. Each attempt picks a different port, so several conflicts

@@ -9,7 +9,6 @@
 //! Without it, the harness uses cargo's default locations.
 
 mod browser;
-mod child;
 mod cluster;
 mod driver;
 mod files;
@@ -20,8 +19,8 @@ mod timing;
 mod wait;
 
 pub use browser::{Browser, Message, Scheme, Viewport};
-pub use child::Guard;
 pub use cluster::Cluster;
 pub use files::{BundleCopy, FileServer, temp_dir};
+pub use rumormill_testkit::Guard;
 pub use server::{Server, free_address, shell};
 pub use wait::until;

@@ -2,10 +2,11 @@
 //! Each test has exclusive use of one, in a new browser context that shares no storage or cache with earlier
 //! tests.
 
-use crate::{child::Guard, driver, files::temp_dir, settings, wait::until};
+use crate::{driver, files::temp_dir, settings, wait::until};
 use fantoccini::{Client, ClientBuilder, wd::Capabilities};
 use futures_util::{SinkExt, StreamExt};
 use hyper_util::client::legacy::connect::HttpConnector;
+use rumormill_testkit::Guard;
 use serde_json::{Value, json};
 use std::{
     fs,

@@ -1,11 +1,8 @@
 //! Runs shell commands as a user would type them, and single server processes on loopback.
 
-use crate::{
-    child::Guard,
-    cluster::{START_LIMIT, consecutive_ports},
-    settings,
-    wait::until,
-};
+use crate::{settings, wait::until};
+use rumormill_testkit::testing::{LIMIT, free_ports};
+use rumormill_testkit::{Guard, consecutive_ports};
 use std::process::Command;
 use tokio::net::TcpStream;
 
@@ -21,7 +18,7 @@ pub fn shell(line: &str) -> String {
 
 /// Returns a loopback address on which no server listens, as `host:port`.
 pub fn free_address() -> String {
-    format!("127.0.0.1:{}", consecutive_ports(1))
+    free_ports(1)
 }
 
 /// A server process. Dropping it kills the process.
@@ -66,7 +63,7 @@ impl Server {
 
     async fn start(name: &str, mut command: Command, address: &str) -> Self {
         let mut guard = Guard::start(name, &mut command);
-        until(&format!("{name} to listen"), START_LIMIT, async || {
+        until(&format!("{name} to listen"), LIMIT, async || {
             guard.assert_running();
             TcpStream::connect(address).await.ok()
         })

@@ -1,34 +1,22 @@
 //! Locations of the programs and files that the tests use. Environment variables override the defaults.
 
+use rumormill_testkit::testing::{rumormill, shell_command, target_directory};
 use std::{
     env,
     path::{Path, PathBuf},
     process::Command,
 };
 
-/// Returns a command for the `rumormill` binary: `E2E_BIN`, or the release build. Keys that it generates are
-/// stored in cargo's target directory, not in the user's configuration.
+/// Returns a command for the `rumormill` binary: `E2E_BIN`, or the build with the test's profile. Its cluster key is
+/// in cargo's target directory, not in the user's configuration.
 pub fn node_binary() -> Command {
-    with_test_home(Command::new(node_path()))
+    rumormill(&[])
 }
 
 /// Returns a command that runs `line` in a POSIX shell, with the `rumormill` binary first on `PATH`.
 pub(crate) fn shell(line: &str) -> Command {
-    let directory = node_path().parent().expect("the binary is in a directory").to_owned();
-    let path = env::var_os("PATH").unwrap_or_default();
-    let path = env::join_paths([directory].into_iter().chain(env::split_paths(&path)));
-    let mut command = with_test_home(Command::new("sh"));
-    command.args(["-c", line]).env("PATH", path.expect("the directory is valid in PATH"));
-    command
-}
-
-fn node_path() -> PathBuf {
-    from_env("E2E_BIN")
-        .unwrap_or_else(|| target().join("release").join(format!("rumormill{}", env::consts::EXE_SUFFIX)))
-}
-
-fn with_test_home(mut command: Command) -> Command {
-    command.env("XDG_CONFIG_HOME", target().join("e2e-home"));
+    let mut command = shell_command();
+    command.args(["-c", line]);
     command
 }
 
@@ -39,13 +27,14 @@ pub fn dist() -> PathBuf {
 
 /// Returns the directory for screenshots: `E2E_SCREENSHOTS`, or `screenshots/` in cargo's target directory.
 pub fn screenshots() -> PathBuf {
-    from_env("E2E_SCREENSHOTS").unwrap_or_else(|| target().join("screenshots"))
+    from_env("E2E_SCREENSHOTS").unwrap_or_else(|| target_directory().join("screenshots"))
 }
 
 /// Returns the path of axe-core: `E2E_AXE`, or where `cargo xtask test browser` installs it.
 pub fn axe() -> PathBuf {
-    let usual =
-        || target().join("tools").join("axe").join("node_modules").join("axe-core").join("axe.min.js");
+    let usual = || {
+        target_directory().join("tools").join("axe").join("node_modules").join("axe-core").join("axe.min.js")
+    };
     from_env("E2E_AXE").unwrap_or_else(usual)
 }
 
@@ -70,11 +59,4 @@ fn from_env(name: &str) -> Option<PathBuf> {
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is inside the workspace")
-}
-
-/// Returns cargo's target directory. The test binary is in `target/PROFILE/deps`.
-fn target() -> PathBuf {
-    let program = env::current_exe().expect("failed to locate the test binary");
-    let target = program.ancestors().nth(3).expect("cargo puts test binaries in target/PROFILE/deps");
-    target.to_owned()
 }

@@ -35,17 +35,11 @@ pub(crate) enum Command {
         #[arg(value_name = "NAME")]
         names: Vec<String>,
     },
-    /// Benchmark hot paths, the simulator and real nodes, and write docs/benchmarks.md (about ten minutes)
+    /// Run benchmarks, record their results and generate docs/benchmarks.md
     ///
-    /// etcd and Consul are measured too if their programs are on PATH.
-    Bench {
-        /// The sections to measure [default: all]
-        #[arg(value_name = "SECTION")]
-        sections: Vec<crate::bench::Section>,
-        /// Run a shorter set and print the results
-        #[arg(long)]
-        quick: bool,
-    },
+    /// Keep the machine idle. The section `servers` needs etcd and Consul on PATH, and `formation` starts 1,000
+    /// processes.
+    Bench(crate::bench::Options),
     /// Run real nodes under write load with crashes, partitions, full disks and clock skew
     Soak {
         /// Options and their defaults: --minutes N (10), --nodes N (30), --seed N (1), --power-cuts N,
@@ -134,11 +128,6 @@ mod tests {
             ("demo", Command::Demo { arguments: vec![] }),
             ("demo --help", Command::Demo { arguments: strings("--help") }),
             ("demo --nodes 3 --no-open", Command::Demo { arguments: strings("--nodes 3 --no-open") }),
-            ("bench", Command::Bench { sections: vec![], quick: false }),
-            (
-                "bench busy --quick",
-                Command::Bench { sections: vec![crate::bench::Section::Busy], quick: true },
-            ),
             ("tables", Command::Tables { names: vec![] }),
             ("tables idle", Command::Tables { names: strings("idle") }),
             ("soak --minutes 1", Command::Soak { arguments: strings("--minutes 1") }),
@@ -168,6 +157,8 @@ mod tests {
             ("demmo", "unrecognized subcommand 'demmo'"),
             ("verify --fast", "unexpected argument '--fast'"),
             ("test core", "browser, hundred"),
+            ("bench fast", "servers"),
+            ("bench --render busy", "cannot be used with"),
             ("bench --slow", "unexpected argument '--slow'"),
             ("web --node", "a value is required for '--node <URL>'"),
             ("web 7700", "unexpected argument '7700'"),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// Every workspace package, with the workspace packages that it may depend on. This covers normal, dev and
 /// build dependencies on all targets. Unlisted dependencies and unlisted packages are errors.
-const ALLOWED: [(&str, &[&str]); 9] = [
+const ALLOWED: [(&str, &[&str]); 10] = [
     // The engine has no workspace dependencies, even in its tests.
     ("rumormill-core", &[]),
     // `sim` is used only by tests that run whole clusters on faulty disks.
@@ -15,15 +15,27 @@ const ALLOWED: [(&str, &[&str]); 9] = [
     ("rumormill-sim", &["rumormill-core"]),
     // Contains only static files.
     ("rumormill-page", &[]),
-    // `sim` is used only by the `sim` subcommand. The node must not depend on `web`.
+    // `sim` is used only by the `sim` subcommand, and `testkit` only by tests. The node must not depend on `web`.
     (
         "rumormill-node",
-        &["rumormill-core", "rumormill-disk", "rumormill-api", "rumormill-sim", "rumormill-page"],
+        &[
+            "rumormill-core",
+            "rumormill-disk",
+            "rumormill-api",
+            "rumormill-sim",
+            "rumormill-page",
+            "rumormill-testkit",
+        ],
     ),
     // Must not depend on `node`.
     ("rumormill-web", &["rumormill-core", "rumormill-api", "rumormill-sim"]),
     // Tests the binary and the dashboard as black boxes. It uses `node` only for its HTTP client.
-    ("rumormill-e2e", &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-node"]),
+    (
+        "rumormill-e2e",
+        &["rumormill-core", "rumormill-api", "rumormill-sim", "rumormill-node", "rumormill-testkit"],
+    ),
+    // Runs any version of the binary, so it must not depend on `node`.
+    ("rumormill-testkit", &["rumormill-core", "rumormill-api"]),
     ("xtask", &[]),
 ];
 

@@ -25,6 +25,7 @@ mod released;
 mod soak;
 mod standalone;
 mod tables;
+mod testkit;
 mod tools;
 mod verify;
 mod web;
@@ -59,7 +60,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Verify => verify::run(&project()?),
         Command::Fix => verify::fix(&project()?),
         Command::Web { node } => web::run(&project()?, &node),
-        Command::Bench { sections, quick } => bench::run(&project()?, &sections, quick),
+        Command::Bench(options) => bench::run(&project()?, &options),
         Command::Soak { arguments } => soak::run(&project()?, &arguments),
         Command::Interop => interop::run(&project()?),
         Command::Firefox => firefox::run(&project()?),

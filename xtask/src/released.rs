@@ -7,7 +7,7 @@
 //! compiled only once. Cargo identifies a workspace package by its name, relative path and version. Every source tree that
 //! is built there must therefore have a version of its own.
 
-use crate::{checks::Checks, demo, finish, process, progress::Progress, project::Project, tools};
+use crate::{checks::Checks, demo, finish, process, progress::Progress, project::Project, testkit, tools};
 use anyhow::{Context, Result, ensure};
 use std::{
     collections::HashSet,
@@ -88,7 +88,7 @@ impl Release {
         let settings =
             ["incremental=false", "package.rumormill-core.opt-level=0", "package.rumormill-sim.opt-level=0"];
         let mut cargo = sharing_dependencies(project, source, &target)?;
-        build_binary_and_example(&mut cargo, "shared_config");
+        build_binary_and_example(&mut cargo);
         // Dependencies are reused only if their profile is the same as in the project's own builds.
         let profile = source.with_file_name("profile.toml");
         fs::write(&profile, dev_profile(&fs::read_to_string(project.root().join("Cargo.toml"))?))?;
@@ -145,16 +145,15 @@ fn sharing_dependencies(project: &Project, root: &Path, target: &Path) -> Result
 
 /// Adds the arguments that build the binary and one example. With `--workspace` and an example, dependencies get the same
 /// features as in `cargo test --workspace`, whose artifacts are then reused.
-fn build_binary_and_example<'a>(cargo: &'a mut Command, example: &str) -> &'a mut Command {
-    cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", example])
+fn build_binary_and_example(cargo: &mut Command) -> &mut Command {
+    cargo.args(["build", "--locked", "--workspace", "--bin", "rumormill", "--example", "shared_config"])
 }
 
-/// Runs the `versions` example with the released binary and the current one.
+/// Runs `testkit versions` with the released binary and the current one.
 fn mixed_versions(project: &Project, released: &Path) -> Result<()> {
-    process::open(build_binary_and_example(&mut project.cargo(), "versions"))?;
+    process::open(build_binary_and_example(&mut project.cargo()))?;
     let current = demo::node_program(project);
-    let versions = current.with_file_name("examples").join(format!("versions{EXE_SUFFIX}"));
-    process::open(Command::new(versions).arg(released).arg(current))
+    process::open(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
 }
 
 /// Copies the working tree for the comparison with `release` and returns the directory of the copy.

@@ -1,7 +1,7 @@
 //! Builds and starts the soak test, which runs real nodes under injected faults. The test is in
-//! `node/examples/soak/`.
+//! `testkit/src/bin/testkit/soak/`.
 
-use crate::{process, project::Project};
+use crate::{process, project::Project, testkit};
 use anyhow::{Context, Result};
 use std::fs;
 
@@ -22,8 +22,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     // that it is never mistaken for the normal one.
     fs::rename(&program, &next).with_context(|| format!("{}", next.display()))?;
     build(&[])?;
-    let mut soak = project.cargo();
-    soak.arg("run").args(package).args(["--example", "soak", "--"]);
+    let mut soak = testkit::debug_build(project)?;
+    soak.arg("soak");
     soak.arg("--program").arg(program).arg("--next").arg(next);
     process::open(soak.args(arguments))
 }

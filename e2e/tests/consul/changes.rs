@@ -3,8 +3,8 @@
 
 use crate::node::Node;
 use crate::outside::directory;
-use crate::process::until;
 use crate::servers::Server;
+use crate::until;
 use serde_json::json;
 use std::net::SocketAddr;
 use std::path::PathBuf;

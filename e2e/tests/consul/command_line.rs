@@ -2,9 +2,10 @@
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
 use crate::node::{Node, TOKEN};
-use crate::outside::{Program, command, directory, run};
-use crate::process::text;
+use crate::outside::{command, directory, run};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::text;
 use serde_json::json;
 use std::fs;
 use std::process::Command;
@@ -19,7 +20,7 @@ pub(crate) fn watch_sees_every_change() {
     sees_every_change("watch", |target| {
         let watches =
             [format!("-type=key -key={KEY}"), format!("-type=service -service={SERVICE}")].map(|watch| {
-                Program::start(
+                Guard::start_in(
                     &mut consul(&target.consul, &format!("watch {watch} -shell=false cat")),
                     &target.directory,
                 )

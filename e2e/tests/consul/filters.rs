@@ -2,9 +2,9 @@
 
 use crate::http::Client;
 use crate::node::Node;
-use crate::process::until;
 use crate::random::Random;
 use crate::reference::{normalize, start_consul};
+use crate::until;
 use serde_json::{Value, json};
 use url::form_urlencoded::byte_serialize;
 

@@ -2,7 +2,8 @@
 
 use crate::changes::{KEY, SERVICE, sees_every_change};
 use crate::node::{Node, TOKEN};
-use crate::outside::{Program, command, run};
+use crate::outside::{command, run};
+use rumormill_testkit::Guard;
 use serde_json::json;
 use std::env;
 use std::path::Path;
@@ -47,8 +48,10 @@ impl Library {
 
     fn sees_every_change(&self) {
         sees_every_change(self.name, |target| {
-            let client =
-                Program::start(self.command("watch", &target.consul).args([KEY, SERVICE]), &target.directory);
+            let client = Guard::start_in(
+                self.command("watch", &target.consul).args([KEY, SERVICE]),
+                &target.directory,
+            );
             move |backend| {
                 let output = client.output();
                 assert!(!output.contains("no data"), "the client received an empty result");

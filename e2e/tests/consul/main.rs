@@ -22,12 +22,9 @@ mod recipe;
 mod random;
 mod reference;
 mod servers;
-#[path = "../../../node/tests/node/commands/process.rs"]
-#[expect(dead_code, reason = "the node's own tests use the other helpers")]
-mod process;
 
 use libtest_mimic::{Arguments, Completion, Trial};
-use std::path::PathBuf;
+use rumormill_testkit::testing::until_within;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -80,6 +77,7 @@ fn main() -> ExitCode {
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-fn program() -> PathBuf {
-    rumormill_e2e::settings::node_binary().get_program().into()
+#[track_caller]
+fn until<T>(what: &str, condition: impl FnMut() -> Option<T>) -> T {
+    until_within(LIMIT, what, condition)
 }

@@ -1,8 +1,10 @@
 //! Node processes that have a cluster key, the default tuning and the Consul API.
 
 use crate::http::Client;
-use crate::outside::{Program, directory};
-use crate::process::{free_ports, rumormill, succeeds, terminate, until};
+use crate::outside::directory;
+use crate::until;
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::{free_ports, rumormill, succeeds};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ pub(crate) static TOKEN: LazyLock<String> =
 pub(crate) struct Node {
     pub(crate) native: Client,
     pub(crate) consul: Client,
-    pub(crate) program: Program,
+    pub(crate) program: Guard,
     directory: PathBuf,
 }
 
@@ -42,9 +44,7 @@ impl Node {
 
     /// Stops the node with SIGTERM and waits for it to exit.
     pub(crate) fn stop(&mut self) {
-        let child = &mut self.program.running.0;
-        terminate(child);
-        until("the node to exit", || child.try_wait().expect("a child process"));
+        self.program.running.stop().expect("the node stops");
     }
 
     /// Starts a stopped node again, without waiting for it.
@@ -68,6 +68,6 @@ impl Node {
     }
 }
 
-fn spawn(directory: &Path) -> Program {
-    Program::start(&mut rumormill(&["run", "--config", "node.json"]), directory)
+fn spawn(directory: &Path) -> Guard {
+    Guard::start_in(&mut rumormill(&["run", "--config", "node.json"]), directory)
 }

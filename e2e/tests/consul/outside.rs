@@ -1,10 +1,9 @@
-//! Runs outside programs in a scratch directory, and shows their output if the test fails.
+//! Runs outside programs in a scratch directory.
 
-use crate::process::{Running, text};
-use std::fs::{self, File};
+use rumormill_testkit::testing::text;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::{env, thread};
+use std::{env, fs};
 
 /// Creates an empty directory. `name` must be unique among the tests.
 pub(crate) fn directory(name: &str) -> PathBuf {
@@ -17,7 +16,10 @@ pub(crate) fn directory(name: &str) -> PathBuf {
 
 /// Returns a command that does not check for updates, and ignores the user's Consul and proxy settings.
 pub(crate) fn command(program: &str) -> Command {
-    let mut command = Command::new(program);
+    without_user_settings(Command::new(program))
+}
+
+pub(crate) fn without_user_settings(mut command: Command) -> Command {
     for (name, _) in env::vars_os() {
         let upper = name.to_string_lossy().to_uppercase();
         if upper.starts_with("CONSUL_") || upper.ends_with("_PROXY") {
@@ -34,37 +36,4 @@ pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().expect("the program is on PATH");
     assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
     text(&output.stdout)
-}
-
-/// A background process that is killed when it is dropped.
-pub(crate) struct Program {
-    pub(crate) running: Running,
-    log: PathBuf,
-}
-
-impl Program {
-    /// Starts a command in `directory`, and appends its output to the file `log` there.
-    pub(crate) fn start(command: &mut Command, directory: &Path) -> Self {
-        let log = directory.join("log");
-        let file = || File::options().create(true).append(true).open(&log).expect("a log file");
-        let child = command.current_dir(directory).stdout(file()).stderr(file()).spawn();
-        let child =
-            child.unwrap_or_else(|error| panic!("failed to start {:?}: {error}", command.get_program()));
-        Self { running: Running(child), log }
-    }
-
-    pub(crate) fn output(&self) -> String {
-        String::from_utf8_lossy(&fs::read(&self.log).expect("a log file")).into_owned()
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            let output = self.output();
-            let mut last: Vec<&str> = output.lines().rev().take(20).collect();
-            last.reverse();
-            eprintln!("--- end of {}:\n{}", self.log.display(), last.join("\n"));
-        }
-    }
 }

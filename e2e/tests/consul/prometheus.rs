@@ -3,8 +3,9 @@
 use crate::changes::{SERVICE, Target, sees_every_change};
 use crate::http::Client;
 use crate::node::TOKEN;
-use crate::outside::{Program, command};
-use crate::process::free_ports;
+use crate::outside::command;
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::free_ports;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -30,7 +31,7 @@ fn start(
     fs::write(target.directory.join("scrape.yml"), json!({ "scrape_configs": [job] }).to_string())
         .expect("a file");
     let program =
-        Program::start(command(program).args(format!("{arguments}{listen}").split(' ')), &target.directory);
+        Guard::start_in(command(program).args(format!("{arguments}{listen}").split(' ')), &target.directory);
     move |backend| {
         let _running = &program;
         targets(&Client::new(&listen)) == Some([backend.to_string()].into())

@@ -2,7 +2,7 @@
 
 use crate::LIMIT;
 use crate::node::Node;
-use crate::process::until;
+use crate::until;
 use serde_json::{Value, json};
 use std::time::Instant;
 

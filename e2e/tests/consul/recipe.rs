@@ -1,15 +1,15 @@
 //! Runs the recipe in `docs/consul.md`. Only its addresses are replaced, with loopback addresses and free ports.
 
 use crate::http::Client;
-use crate::outside::{Program, command, directory, run};
-use crate::process::{free_ports, home};
-use crate::program;
+use crate::outside::{directory, run, without_user_settings};
 use crate::servers::Server;
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::{free_ports, shell_command};
 use rustix::process::{Pid, Signal, kill_process_group};
+use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
-use std::{env, fs};
 
 const MANUAL: &str = include_str!("../../../docs/consul.md");
 
@@ -20,7 +20,7 @@ pub(crate) struct Machine {
     pub(crate) backend: Server,
     directory: PathBuf,
     addresses: Vec<(&'static str, String)>,
-    shell: Program,
+    shell: Guard,
 }
 
 /// Returns the recipe's code blocks: three files, the start script, and the script that writes a key.
@@ -56,7 +56,7 @@ impl Machine {
         {
             fs::write(directory.join(file), text).expect("a file");
         }
-        let shell = Program::start(shell(&script).process_group(0), &directory);
+        let shell = Guard::start_in(shell(&script).process_group(0), &directory);
         let (traefik, prometheus) =
             (Client::new(&traefik).with_host("shop.example"), Client::new(&prometheus));
         Self { traefik, prometheus, backend, directory, addresses, shell }
@@ -83,9 +83,7 @@ fn localize(text: &str, addresses: &[(&str, String)]) -> String {
 
 /// Returns a shell that finds the binary and a cluster key.
 fn shell(script: &str) -> Command {
-    let (program, path) = (program(), env::var("PATH").expect("a PATH"));
-    let mut command = command("sh");
-    command.env("PATH", format!("{}:{path}", program.parent().expect("a directory").display()));
-    command.args(["-ec", script]).env("XDG_CONFIG_HOME", home());
+    let mut command = without_user_settings(shell_command());
+    command.args(["-ec", script]);
     command
 }

@@ -1,8 +1,10 @@
 //! A real Consul server, and the normalisation that makes its responses comparable with those of a node.
 
 use crate::http::Client;
-use crate::outside::{Program, command, directory};
-use crate::process::{free_ports, until};
+use crate::outside::{command, directory};
+use crate::until;
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::free_ports;
 use serde_json::{Value, json};
 use std::fs;
 
@@ -25,7 +27,7 @@ const IGNORED: [&str; 14] = [
 ];
 
 /// Starts a Consul server with the given node name, and waits until it is ready.
-pub(crate) fn start_consul(name: &str) -> (Client, Program) {
+pub(crate) fn start_consul(name: &str) -> (Client, Guard) {
     let [http, server, serf] = [(); 3].map(|()| free_ports(1));
     let port = |address: &str| address.rsplit(':').next().and_then(|port| port.parse::<u16>().ok());
     let configuration = json!({
@@ -43,7 +45,7 @@ pub(crate) fn start_consul(name: &str) -> (Client, Program) {
     let directory = directory(&format!("{name}-consul"));
     fs::write(directory.join("consul.json"), configuration.to_string()).expect("a file");
     let program =
-        Program::start(command("consul").args(["agent", "-dev", "-config-file=consul.json"]), &directory);
+        Guard::start_in(command("consul").args(["agent", "-dev", "-config-file=consul.json"]), &directory);
     let client = Client::new(&http);
     until("Consul to be ready", || client.get("/v1/catalog/nodes").filter(|nodes| nodes.contains("lan")));
     (client, program)

@@ -1,13 +1,14 @@
 //! Tests that measure time. They print their figures, and must run one at a time on an otherwise idle machine.
 
 use crate::node::Node;
-use crate::process::until;
 use crate::servers::Server;
+use crate::until;
 use crate::{prometheus, recipe};
+use rumormill_testkit::usage;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 pub(crate) fn recipe_keeps_serving_when_one_of_two_machines_fails() {
     const CLIENTS: usize = 4;
@@ -91,22 +92,13 @@ pub(crate) fn thousand_blocked_queries_cost_little_memory_and_cpu_time() {
     });
     (0..500).for_each(|number| other.consul.put(&format!("/v1/kv/app-{number}/key"), "value"));
     let node = other.peer("idle", json!({}));
-    let read = |file: &str| {
-        fs::read_to_string(format!("/proc/{}/{file}", node.program.running.0.id())).expect("Linux")
-    };
-    let memory_mb = || {
-        let status = read("status");
-        let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next());
-        kib.expect("the resident size").parse::<f64>().expect("a number") * 1_024.0 / 1e6
-    };
-    // Fields 14 and 15 are the user and system time, in hundredths of a second.
-    let ticks = || {
-        read("stat").split(' ').skip(13).take(2).map(|it| it.parse::<f64>().expect("a number")).sum::<f64>()
-    };
+    let pid = node.program.running.id();
+    let memory_mb = || usage::resident_bytes(pid).expect("the node is running") as f64 / 1e6;
     let cpu_percent = || {
-        let before = ticks();
+        let before = usage::cpu_time(pid).expect("the node is running");
         thread::sleep(WINDOW);
-        (ticks() - before) / WINDOW.as_secs_f64()
+        let after = usage::cpu_time(pid).expect("the node is running");
+        100.0 * after.saturating_sub(before).div_duration_f64(WINDOW)
     };
 
     let (idle_percent, idle_mb) = (cpu_percent(), memory_mb());

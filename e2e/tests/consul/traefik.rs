@@ -3,9 +3,11 @@
 use crate::changes::{TAGS, sees_every_change};
 use crate::http::Client;
 use crate::node::{Node, TOKEN};
-use crate::outside::{Program, command, directory};
-use crate::process::{free_ports, until};
+use crate::outside::{command, directory};
 use crate::servers::Server;
+use crate::until;
+use rumormill_testkit::Guard;
+use rumormill_testkit::testing::free_ports;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::SocketAddr;
@@ -13,7 +15,7 @@ use std::path::Path;
 
 struct Traefik {
     front: Client,
-    _program: Program,
+    _program: Guard,
 }
 
 impl Traefik {
@@ -27,7 +29,7 @@ impl Traefik {
         });
         // JSON is valid YAML.
         fs::write(directory.join("traefik.yml"), configuration.to_string()).expect("a file");
-        let program = Program::start(command("traefik").arg("--configFile=traefik.yml"), directory);
+        let program = Guard::start_in(command("traefik").arg("--configFile=traefik.yml"), directory);
         Self { front: Client::new(&front).with_host("app.test"), _program: program }
     }
 

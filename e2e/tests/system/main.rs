@@ -10,21 +10,14 @@ mod processes;
 mod recipes;
 mod rollouts;
 mod tutorial;
-#[path = "../../../node/tests/node/commands/fixture.rs"]
-#[expect(dead_code, reason = "the node's own tests use the other helpers")]
-mod fixture;
-#[path = "../../../node/tests/node/commands/process.rs"]
-#[expect(dead_code, reason = "the node's own tests use the other helpers")]
-mod process;
 
 use libtest_mimic::{Arguments, Completion, Trial};
-use process::*;
-use std::path::PathBuf;
+use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::client::Client;
+use rumormill_node::trust::file;
+use rumormill_testkit::fixture;
+use rumormill_testkit::testing::*;
 use std::process::{Command, ExitCode};
-use std::time::Duration;
-
-/// Time limit for a condition.
-const LIMIT: Duration = Duration::from_secs(30);
 
 /// Something that a test needs from the machine.
 #[derive(Clone, Copy)]
@@ -93,6 +86,8 @@ fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
     })
 }
 
-fn program() -> PathBuf {
-    rumormill_e2e::settings::node_binary().get_program().into()
+/// Returns a client that has the cluster key of the nodes.
+fn client(url: &str) -> Client {
+    let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
+    Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }

@@ -1,6 +1,6 @@
 //! The layouts of `docs/nat.md`, behind masquerading routers in private network namespaces.
 
-use crate::{Running, home, program, text, until};
+use crate::{Running, shell_command, text, until};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -37,11 +37,8 @@ fn in_namespace(name: &str, test: fn()) {
 }
 
 fn shell(script: &str) -> Command {
-    let program = program();
-    let programs = program.parent().expect("a directory").display();
-    let path = format!("{programs}:{}:/usr/sbin", std::env::var("PATH").expect("a PATH"));
-    let mut command = Command::new("sh");
-    command.args(["-ec", script]).env("PATH", path).env("XDG_CONFIG_HOME", home()).env_remove("RUST_LOG");
+    let mut command = shell_command();
+    command.args(["-ec", script]);
     command
 }
 

@@ -4,14 +4,14 @@
 //! prints that text.
 
 use crate::fixture::Group;
-use crate::{LIMIT, Running, data_directory, free_ports, program, until};
+use crate::{LIMIT, Running, data_directory, free_ports, shell_command, until};
+use std::fs;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Instant;
-use std::{env, fs};
 
 const PAGE: &str = include_str!("../../../docs/tutorial.md");
 
@@ -60,13 +60,9 @@ impl Shell {
     fn start(default_node: SocketAddr) -> Self {
         let directory = data_directory("tutorial");
         fs::create_dir_all(&directory).expect("create the directory");
-        let program = program();
-        let programs = program.parent().expect("the binary is in a directory");
-        let path = format!("{}:{}", programs.display(), env::var("PATH").expect("PATH is set"));
-        let child = Command::new("sh")
+        let child = shell_command()
             .arg("-e")
             .current_dir(&directory)
-            .env("PATH", path)
             .env("RUMORMILL_URL", format!("http://{default_node}"))
             .stdin(Stdio::piped())
             .process_group(0)

@@ -14,8 +14,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-/// Time limit for a condition. It is generous because the machine may be compiling at the same time.
-pub(crate) const LIMIT: time::Duration = time::Duration::from_secs(30);
+pub(crate) use rumormill_testkit::testing::LIMIT;
 
 /// Polling interval for conditions.
 const PAUSE: time::Duration = time::Duration::from_millis(10);

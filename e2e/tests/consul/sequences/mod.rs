@@ -9,9 +9,9 @@ mod differences;
 
 use crate::http::{Client, Response};
 use crate::node::Node;
-use crate::process::until;
 use crate::reference::{normalize, start_consul};
 use crate::servers::Server;
+use crate::until;
 use differences::{Detail, is_network_check};
 use generate::{Request, Targets};
 use serde_json::{Value, json};

@@ -61,18 +61,18 @@ mod rollback_kills;
 mod rollouts;
 /// The code blocks in `docs/recipes.md`.
 mod recipes;
-/// A fixture that runs a node and shell scripts in a test directory.
-mod fixture;
 /// Nodes that are still syncing, or that cannot finish.
 mod first_sync;
-/// Helpers that run commands, start nodes and send signals.
-mod process;
 
-pub(super) use process::*;
+pub(super) use rumormill_testkit::testing::*;
 
-use crate::support::LIMIT;
-use std::path::PathBuf;
+use rumormill_node::builder::DEFAULT_CLUSTER;
+use rumormill_node::client::Client;
+use rumormill_node::trust::file;
+use rumormill_testkit::fixture;
 
-fn program() -> PathBuf {
-    env!("CARGO_BIN_EXE_rumormill").into()
+/// Returns a client that has the cluster key of the nodes.
+pub(super) fn client(url: &str) -> Client {
+    let keys = file::read(&home().join("rumormill").join("key")).expect("the key file exists");
+    Client::new(url).expect("a node's URL").with_keys(&keys, DEFAULT_CLUSTER)
 }

@@ -7,8 +7,8 @@
 mod everyday;
 
 use super::{
-    Process, Running, begun, client, fails, free_ports, output, rumormill, signal, succeeds, terminate, text,
-    until, with_files,
+    Process, Running, begun, client, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
+    terminate, text, until, with_files,
 };
 use axum::http::Method;
 use futures_util::{StreamExt, stream};
@@ -90,7 +90,7 @@ fn log_on_full_disk_does_not_block_node_and_resumes() {
     let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("full.log");
     let _ = std::fs::remove_file(&log);
     // A file size limit makes writes fail like a full disk does, and it also applies to root.
-    let mut command = Command::new("sh");
+    let mut command = shell_command();
     command.args(["-c", "trap '' XFSZ; ulimit -f 16; log=$1; shift; exec \"$@\" 2>>\"$log\"", "sh"]);
     command.arg(&log).arg(env!("CARGO_BIN_EXE_rumormill"));
     let listen = free_ports(1);
@@ -472,6 +472,7 @@ fn node_exits_when_its_terminal_closes() {
     let run =
         format!("exec '{}' run --insecure --name seen --listen {listen}", env!("CARGO_BIN_EXE_rumormill"));
     let mut terminal = Command::new("script");
+    rumormill_testkit::remove_inherited_settings(&mut terminal);
     let terminal =
         terminal.args(["-qfec", &run, "/dev/null"]).stdin(Stdio::null()).stdout(Stdio::null()).spawn();
     let terminal = Running(terminal.expect("spawn `script`"));

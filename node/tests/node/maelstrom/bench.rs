@@ -3,11 +3,12 @@
 //! the responses.
 
 use crate::support::LIMIT;
+use rumormill_testkit::testing::rumormill;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{Child, ChildStdin, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -49,8 +50,8 @@ impl Bench {
         let (sender, lines) = channel();
         let nodes = (0..count)
             .map(|at| {
-                let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
-                command.arg("maelstrom").args(arguments).env_remove("RUST_LOG");
+                let mut command = rumormill(&["maelstrom"]);
+                command.args(arguments);
                 let mut child =
                     command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the program runs");
                 let stdout = BufReader::new(child.stdout.take().expect("piped"));

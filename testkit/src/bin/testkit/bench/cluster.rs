@@ -1,0 +1,308 @@
+//! Starts the processes of each system, and builds the requests of its HTTP API.
+
+use crate::connection::{Connection, Request};
+use anyhow::{Context, Result, bail};
+use data_encoding::BASE64;
+use rumormill_testkit::{Process, consecutive_ports, loopback, stdout_of, usage};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+use tokio::time::{sleep, timeout};
+
+const HOST: &str = "127.0.0.1";
+
+/// The value of every write. It has 32 bytes.
+const VALUE: &str = "0123456789abcdef0123456789abcdef";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum System {
+    /// Rumormill with default writes.
+    Plain,
+    /// Rumormill with default writes and `--history-bytes-max 0`.
+    WithoutHistory,
+    /// Rumormill with `?durable=true&acks=1`.
+    Acknowledged,
+    Etcd,
+    Consul,
+}
+
+impl System {
+    /// Returns the title of the system's column.
+    pub(crate) fn title(self, program: &Path) -> Result<String> {
+        let version = |argument| {
+            let text = stdout_of(Command::new(program).arg(argument).env("CHECKPOINT_DISABLE", "1"))?;
+            let word = text.lines().next().and_then(|line| line.split(' ').next_back());
+            anyhow::Ok(word.unwrap_or_default().trim_start_matches('v').to_owned())
+        };
+        Ok(match self {
+            Self::Plain => "Rumormill".to_owned(),
+            Self::WithoutHistory => "Rumormill without history".to_owned(),
+            Self::Acknowledged => "Rumormill, `durable=true&acks=1`".to_owned(),
+            Self::Etcd => format!("etcd {}", version("--version")?),
+            Self::Consul => format!("Consul {}", version("version")?),
+        })
+    }
+}
+
+/// The ports of one node.
+#[derive(Clone, Copy)]
+struct Ports {
+    client: u16,
+    raft: u16,
+    serf: u16,
+}
+
+/// Up to three nodes. Dropping the cluster kills them and removes their files.
+pub(crate) struct Cluster {
+    system: System,
+    program: PathBuf,
+    directory: PathBuf,
+    has_data_directories: bool,
+    ports: Vec<Ports>,
+    /// Rumormill's `Authorization` header.
+    authorization: Option<String>,
+    /// Additional environment variables for the nodes.
+    settings: BTreeMap<&'static str, String>,
+    nodes: [Option<Process>; 3],
+}
+
+impl Cluster {
+    /// Prepares a cluster. Only Rumormill can run without data directories.
+    pub(crate) fn new(system: System, program: &Path, has_data_directories: bool) -> Result<Self> {
+        static CREATED: AtomicU32 = AtomicU32::new(0);
+        let number = CREATED.fetch_add(1, Ordering::Relaxed);
+        // The temporary directory may be in memory, where syncing a file costs nothing.
+        let directory =
+            std::env::current_exe()?.with_file_name(format!("bench-{}-{number}", std::process::id()));
+        fs::create_dir(&directory)?;
+        let mut ports = Vec::new();
+        for _ in 0..3 {
+            let first = consecutive_ports(3);
+            ports.push(Ports { client: first, raft: first + 1, serf: first + 2 });
+        }
+        let mut cluster = Self {
+            system,
+            program: std::path::absolute(program)?,
+            directory,
+            has_data_directories,
+            ports,
+            authorization: None,
+            settings: BTreeMap::new(),
+            nodes: Default::default(),
+        };
+        if matches!(system, System::Plain | System::WithoutHistory | System::Acknowledged) {
+            stdout_of(cluster.command().arg("keygen"))?;
+            let token = stdout_of(cluster.command().args(["token", "--role", "write"]))?;
+            cluster.authorization = Some(format!("Bearer {}", token.trim()));
+        }
+        Ok(cluster)
+    }
+
+    /// Returns a command whose environment cannot point it at the user's own configuration or cluster.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        command.env_clear().env("HOME", &self.directory).env("XDG_CONFIG_HOME", &self.directory);
+        command.current_dir(&self.directory).stdin(Stdio::null());
+        command
+    }
+
+    pub(crate) fn port(&self, node: usize) -> u16 {
+        self.ports[node].client
+    }
+
+    /// Starts three nodes with data directories, and waits until each accepts writes.
+    pub(crate) async fn start_three(system: System, program: &Path) -> Result<Self> {
+        let mut cluster = Self::new(system, program, true)?;
+        for node in 0..3 {
+            cluster.start(node)?;
+        }
+        for node in 0..3 {
+            cluster.first_write(node).await?;
+        }
+        sleep(Duration::from_secs(3)).await;
+        Ok(cluster)
+    }
+
+    /// Starts one Rumormill node that also serves the Consul API and DNS, and waits until it is ready.
+    pub(crate) async fn start_one(program: &Path, settings: &[(&'static str, &str)]) -> Result<Self> {
+        let mut cluster = Self::new(System::Plain, program, false)?;
+        for &(name, value) in settings {
+            cluster.settings.insert(name, value.to_owned());
+        }
+        cluster.settings.insert("RUMORMILL_CONSUL", format!("{HOST}:{}", cluster.port_for("/v1/")));
+        cluster.settings.insert("RUMORMILL_DNS", format!("{HOST}:{}", cluster.ports[0].serf));
+        cluster.start(0)?;
+        cluster.first_write(0).await?;
+        Ok(cluster)
+    }
+
+    /// Returns the port on which the node of [`Self::start_one`] serves `path`.
+    pub(crate) fn port_for(&self, path: &str) -> u16 {
+        if path.starts_with("/v1/") { self.ports[0].raft } else { self.ports[0].client }
+    }
+
+    pub(crate) fn read_token(&self) -> Result<String> {
+        Ok(stdout_of(self.command().args(["token", "--role", "read"]))?.trim().to_owned())
+    }
+
+    pub(crate) fn start(&mut self, node: usize) -> Result<()> {
+        let (name, ports, first) = (format!("n{node}"), self.ports[node], self.ports[0]);
+        let url = |port| format!("http://{HOST}:{port}");
+        let mut command = self.command();
+        command.envs(self.settings.clone());
+        match self.system {
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
+                command.args(["run", "--name", &name, "--listen", &format!("{HOST}:{}", ports.client)]);
+                if self.system == System::WithoutHistory {
+                    command.args(["--history-bytes-max", "0"]);
+                }
+                if self.has_data_directories {
+                    command.args(["--data-dir", &name]);
+                }
+                if node > 0 {
+                    command.args(["--join", &url(first.client)]);
+                }
+            }
+            System::Etcd => {
+                let peers: Vec<_> = (0..3).map(|at| format!("n{at}={}", url(self.ports[at].raft))).collect();
+                let (peer, client) = (url(ports.raft), url(ports.client));
+                command.args(["--name", &name, "--data-dir", &name, "--initial-cluster", &peers.join(",")]);
+                command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+                command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+            }
+            System::Consul => {
+                let config = json!({
+                    "server": true, "bootstrap_expect": 3, "node_name": name, "data_dir": name,
+                    "bind_addr": HOST, "client_addr": HOST,
+                    "ports": {
+                        "http": ports.client, "server": ports.raft, "serf_lan": ports.serf,
+                        "serf_wan": -1, "dns": -1, "grpc": -1,
+                    },
+                    "retry_join": [format!("{HOST}:{}", first.serf)], "retry_interval": "200ms",
+                    "disable_update_check": true, "disable_host_node_id": true,
+                    // Consul's recommendation for production. The default elects a leader more slowly.
+                    "performance": {"raft_multiplier": 1},
+                });
+                fs::write(self.directory.join(format!("{name}.json")), config.to_string())?;
+                command.args(["agent", &format!("-config-file={name}.json")]);
+            }
+        }
+        self.nodes[node] = Some(Process::spawn(&mut command, &loopback(ports.client), &self.log_file(node))?);
+        Ok(())
+    }
+
+    pub(crate) fn log_file(&self, node: usize) -> PathBuf {
+        self.directory.join(format!("n{node}.log"))
+    }
+
+    pub(crate) fn kill(&mut self, node: usize) {
+        self.nodes[node] = None;
+    }
+
+    pub(crate) fn request(&self, method: &str, path: &str, body: String) -> Request {
+        let mut request = hyper::Request::builder().method(method).uri(path).header("host", HOST);
+        if let Some(authorization) = &self.authorization {
+            request = request.header("authorization", authorization);
+        }
+        request.header("content-type", "application/json").body(body.into()).expect("a valid request")
+    }
+
+    pub(crate) fn write(&self, number: u64) -> Request {
+        let key = key(number);
+        let rumormill = |query| {
+            self.request("PUT", &format!("/api/v1/keys/{key}{query}"), format!(r#"{{"value":"{VALUE}"}}"#))
+        };
+        match self.system {
+            System::Plain | System::WithoutHistory => rumormill(""),
+            System::Acknowledged => rumormill("?durable=true&acks=1"),
+            System::Etcd => {
+                let (key, value) = (BASE64.encode(key.as_bytes()), BASE64.encode(VALUE.as_bytes()));
+                self.request("POST", "/v3/kv/put", format!(r#"{{"key":"{key}","value":"{value}"}}"#))
+            }
+            System::Consul => self.request("PUT", &format!("/v1/kv/{key}"), VALUE.to_owned()),
+        }
+    }
+
+    /// Returns a read that the node answers from its own replica.
+    pub(crate) fn read(&self, number: u64) -> Request {
+        let key = key(number);
+        match self.system {
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
+                self.request("GET", &format!("/api/v1/keys/{key}"), String::new())
+            }
+            System::Etcd => {
+                let key = BASE64.encode(key.as_bytes());
+                self.request("POST", "/v3/kv/range", format!(r#"{{"key":"{key}","serializable":true}}"#))
+            }
+            System::Consul => self.request("GET", &format!("/v1/kv/{key}?stale"), String::new()),
+        }
+    }
+
+    pub(crate) fn status(&self) -> Request {
+        match self.system {
+            System::Plain | System::WithoutHistory | System::Acknowledged => {
+                self.request("GET", "/api/v1/status", String::new())
+            }
+            System::Etcd => self.request("POST", "/v3/maintenance/status", "{}".to_owned()),
+            System::Consul => self.request("GET", "/v1/status/leader", String::new()),
+        }
+    }
+
+    /// Returns the Raft leader, or the first node if the system has no leader.
+    pub(crate) async fn leader(&self) -> Result<usize> {
+        for (node, ports) in self.ports.iter().enumerate() {
+            let status = Connection::open(ports.client).await?.json(self.status()).await?;
+            let is_leader = match self.system {
+                System::Plain | System::WithoutHistory | System::Acknowledged => true,
+                System::Etcd => status["leader"] == status["header"]["member_id"],
+                System::Consul => status == format!("{HOST}:{}", ports.raft),
+            };
+            if is_leader {
+                return Ok(node);
+            }
+        }
+        bail!("the cluster has no leader")
+    }
+
+    /// Retries a write on `node` until it succeeds, and returns the time that this took.
+    pub(crate) async fn first_write(&self, node: usize) -> Result<Duration> {
+        let started = Instant::now();
+        while started.elapsed() < Duration::from_secs(60) {
+            let attempt = async { Connection::open(self.port(node)).await?.send(self.write(0)).await };
+            if let Ok(Ok(_)) = timeout(Duration::from_millis(500), attempt).await {
+                return Ok(started.elapsed());
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+        bail!("node {node} accepted no write; its log follows\n{}", self.process(node)?.log())
+    }
+
+    /// Returns the node's resident memory, in millions of bytes.
+    pub(crate) fn resident_mb(&self, node: usize) -> Result<f64> {
+        Ok(usage::resident_bytes(self.pid(node)?)? as f64 / 1e6)
+    }
+
+    pub(crate) fn pid(&self, node: usize) -> Result<u32> {
+        Ok(self.process(node)?.running.id())
+    }
+
+    pub(crate) fn process(&self, node: usize) -> Result<&Process> {
+        self.nodes[node].as_ref().context("the node is not running")
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        (0..3).for_each(|node| self.kill(node));
+        let _ = fs::remove_dir_all(&self.directory);
+    }
+}
+
+/// Returns a key of 16 bytes.
+pub(crate) fn key(number: u64) -> String {
+    format!("key/{number:012}")
+}

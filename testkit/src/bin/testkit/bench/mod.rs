@@ -1,0 +1,90 @@
+//! Benchmarks of node processes on loopback. Each prints one table, which `cargo xtask bench` records.
+
+// Benchmarks
+mod busy;
+mod checks;
+mod formation;
+mod memory;
+mod paired;
+mod servers;
+mod spread;
+mod stalls;
+mod store;
+// Helpers
+mod cluster;
+mod load;
+mod reader;
+mod table;
+
+use anyhow::Result;
+use formation::Layout;
+use std::path::PathBuf;
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// The binary to measure
+    binary: PathBuf,
+    /// Use small sizes and short times, to test the benchmark itself
+    #[arg(long, global = true)]
+    quick: bool,
+    #[command(subcommand)]
+    benchmark: Benchmark,
+}
+
+#[derive(clap::Subcommand)]
+enum Benchmark {
+    /// Throughput and latency of three nodes, compared with etcd and Consul from PATH
+    Servers,
+    /// Memory and sync time of a large store
+    Store,
+    /// Write throughput and memory with and without the history
+    History,
+    /// Propagation to all nodes, and the cost of an idle node
+    Spread,
+    /// Many processes that start together
+    Formation {
+        /// Measure only a cluster of this size
+        #[arg(long, value_parser = clap::value_parser!(u16).range(3..=4_000))]
+        nodes: Option<u16>,
+        /// The layout of that cluster
+        #[arg(long, value_enum, default_value = "flat", requires = "nodes")]
+        layout: Layout,
+    },
+    /// Peak memory during large reads
+    Memory,
+    /// The longest time for which a read delays gossip
+    Stalls,
+    /// Response times of a node that serves dashboards and listings
+    Busy,
+    /// CPU use of registered health checks
+    Checks,
+    /// Read throughput, compared with another binary
+    Reads {
+        /// The other binary
+        other: PathBuf,
+    },
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(options: &Options) -> Result<()> {
+    let program = &options.binary;
+    let quick = options.quick;
+    let table = match &options.benchmark {
+        Benchmark::Servers => servers::run(program, quick).await?,
+        Benchmark::Store => store::run(program, quick).await?,
+        Benchmark::History => paired::history_cost(program, quick).await?,
+        Benchmark::Spread => spread::run(program, quick)?,
+        Benchmark::Formation { nodes: Some(nodes), layout } => {
+            formation::run(program, &[(*nodes, *layout)]).await?
+        }
+        Benchmark::Formation { .. } if quick => formation::run(program, &formation::QUICK_CASES).await?,
+        Benchmark::Formation { .. } => formation::run(program, &formation::CASES).await?,
+        Benchmark::Memory => memory::run(program, quick).await?,
+        Benchmark::Stalls => stalls::run(program, quick).await?,
+        Benchmark::Busy => busy::run(program, quick).await?,
+        Benchmark::Checks => checks::run(program, quick).await?,
+        Benchmark::Reads { other } => paired::read_rates(program, other, quick).await?,
+    };
+    println!("{}", serde_json::to_string(&table)?);
+    Ok(())
+}

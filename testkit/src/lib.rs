@@ -1,0 +1,25 @@
+//! Starts and controls processes for tests and benchmarks. Every process belongs to a value that kills it on drop.
+//!
+//! This crate does not link the node, so it can run any version of the binary. The functions of [`Binary`] and
+//! [`Process`] return errors. Tests use [`testing`] and [`fixture`], which locate the binary and panic instead.
+
+mod binary;
+mod child;
+mod log;
+mod node;
+mod guard;
+mod demo;
+mod ports;
+mod wait;
+pub mod http;
+pub mod usage;
+pub mod testing;
+pub mod fixture;
+
+pub use binary::{Binary, remove_inherited_settings, stdout_of};
+pub use child::{Group, Running};
+pub use demo::Demo;
+pub use guard::Guard;
+pub use node::Process;
+pub use ports::{consecutive_ports, loopback};
+pub use wait::wait_for;
