@@ -1,4 +1,5 @@
-# Runs the tests that take too long for every push: 100 nodes in a release build, and the engine's tests under WASI.
+# Runs the tests that take too long for every push: endurance tests at their full size, fresh seeds, 100 nodes in a release
+# build, and the engine's tests under WASI.
 name: Nightly
 on:
   schedule:
@@ -11,11 +12,13 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
+    env:
+      RUMORMILL_NIGHTLY: "1"
     strategy:
       fail-fast: false
       matrix:
-        group: [hundred, wasm-core]
+        group: [native, browser, hundred, wasm-core]
     steps:
       - uses: actions/checkout@v7
       - name: Rust

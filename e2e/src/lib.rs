@@ -16,6 +16,7 @@ pub mod settings;
 mod pool;
 mod server;
 mod timing;
+mod trials;
 mod wait;
 
 pub use browser::{Browser, Message, Scheme, Viewport};
@@ -23,4 +24,5 @@ pub use cluster::Cluster;
 pub use files::{BundleCopy, FileServer, temp_dir};
 pub use rumormill_testkit::Guard;
 pub use server::{Server, free_address, shell};
+pub use trials::run_trials;
 pub use wait::until;

@@ -1,8 +1,11 @@
-//! Records the duration and result of each step of a command, and the numbers of tests that ran.
+//! Records the duration and result of each step of a command, and the numbers and durations of its tests.
 
-use crate::{process::locked, progress::duration};
-use anyhow::{Result, ensure};
+use crate::{process::locked, progress::duration, test_times::TestTime};
+use anyhow::{Context, Result, ensure};
 use std::{
+    cmp::Reverse,
+    fs,
+    path::Path,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -11,16 +14,27 @@ use std::{
 pub(crate) const FORMAT: &str = "format";
 pub(crate) const LINTS: &str = "lints";
 
+/// Number of tests that the summary lists.
+const SLOWEST_TESTS: usize = 10;
+
 /// The checks of one command. They may run on several threads.
 pub(crate) struct Checks {
     started: Instant,
-    /// The name, duration and error of each check, in the order in which they ended.
-    ended: Mutex<Vec<(String, Duration, Option<anyhow::Error>)>>,
-    tests: Mutex<Tests>,
+    /// The checks in the order in which they ended.
+    outcomes: Mutex<Vec<Outcome>>,
+    tests: Mutex<TestCounts>,
+    /// The slowest test is first.
+    test_times: Mutex<Vec<TestTime>>,
+}
+
+struct Outcome {
+    name: String,
+    elapsed: Duration,
+    error: Option<anyhow::Error>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Tests {
+struct TestCounts {
     passed: u64,
     failed: u64,
     /// The output line of each skipped test, which includes the reason.
@@ -29,7 +43,12 @@ struct Tests {
 
 impl Default for Checks {
     fn default() -> Self {
-        Self { started: Instant::now(), ended: Mutex::default(), tests: Mutex::default() }
+        Self {
+            started: Instant::now(),
+            outcomes: Mutex::default(),
+            tests: Mutex::default(),
+            test_times: Mutex::default(),
+        }
     }
 }
 
@@ -43,7 +62,7 @@ impl Checks {
             Err(error) => (None, Some(error)),
         };
         eprintln!("== {name}: {}", if error.is_none() { "ok" } else { "FAILED" });
-        locked(&self.ended).push((name.to_owned(), started.elapsed(), error));
+        locked(&self.outcomes).push(Outcome { name: name.to_owned(), elapsed: started.elapsed(), error });
         value
     }
 
@@ -63,26 +82,45 @@ impl Checks {
         }
     }
 
+    pub(crate) fn add_test_times(&self, times: Vec<TestTime>) {
+        let mut test_times = locked(&self.test_times);
+        test_times.extend(times);
+        test_times.sort_by_key(|time| Reverse(time.duration));
+    }
+
+    /// Writes the durations of all tests to a file.
+    pub(crate) fn save_test_times(&self, path: &Path) -> Result<()> {
+        let text: String = locked(&self.test_times).iter().map(format_line).collect();
+        fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))
+    }
+
     /// Prints the errors, which are hard to find in a long log, and a summary. Returns an error that lists the
     /// failed checks.
     pub(crate) fn close(self) -> Result<()> {
-        let (ended, tests) = (locked(&self.ended), locked(&self.tests));
+        let outcomes = locked(&self.outcomes);
+        let tests = locked(&self.tests);
         let mut failed = Vec::new();
-        for (name, error) in ended.iter().filter_map(|(name, _, error)| Some((name, error.as_ref()?))) {
+        for Outcome { name, error, .. } in outcomes.iter() {
+            let Some(error) = error else { continue };
             eprintln!("\n== failure in {name}\n{error:#}");
             failed.push(name.as_str());
         }
+        let test_times = locked(&self.test_times);
+        if !test_times.is_empty() {
+            eprintln!("\n== slowest tests (tests overlap)");
+            eprint!("{}", test_times.iter().take(SLOWEST_TESTS).map(format_line).collect::<String>());
+        }
         eprintln!("\n== summary (steps may overlap)");
-        for (name, time, error) in ended.iter() {
+        for Outcome { name, elapsed, error } in outcomes.iter() {
             eprintln!(
                 "  {name:<20} {:>12}  {}",
-                duration(*time),
+                duration(*elapsed),
                 if error.is_none() { "ok" } else { "FAILED" }
             );
         }
         eprintln!("  {:<20} {:>12}", "total", duration(self.started.elapsed()));
         tests.skipped.iter().for_each(|line| eprintln!("{line}"));
-        if *tests != Tests::default() {
+        if *tests != TestCounts::default() {
             eprintln!("{} passed, {} failed, {} skipped", tests.passed, tests.failed, tests.skipped.len());
         }
         let is_fixable = failed.iter().any(|name| [FORMAT, LINTS].contains(name));
@@ -90,6 +128,10 @@ impl Checks {
         ensure!(failed.is_empty(), "failed: {}{hint}", failed.join(", "));
         Ok(())
     }
+}
+
+fn format_line(time: &TestTime) -> String {
+    format!("{:8.2} s  {}\n", time.duration.as_secs_f64(), time.name)
 }
 
 #[cfg(test)]
@@ -122,6 +164,9 @@ mod tests {
         );
         checks.count("test result: FAILED. 2 passed; 4 failed; 0 ignored; 0 measured; 0 filtered out");
         checks.count("7 passed; 7 failed");
-        assert_eq!(*locked(&checks.tests), Tests { passed: 5, failed: 4, skipped: vec![skipped.to_owned()] });
+        assert_eq!(
+            *locked(&checks.tests),
+            TestCounts { passed: 5, failed: 4, skipped: vec![skipped.to_owned()] }
+        );
     }
 }

@@ -13,11 +13,11 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
     let tools = demo::build_page(project, &[Need::Bundle, Need::Firefox])?;
     let programs = groups::build(project, &[])?;
-    let mut command = groups::e2e_command(project, &tools, &programs.firefox, "1");
+    let mut command = groups::e2e_command(project, &tools, &programs.firefox);
     if let Some(firefox) = &tools.firefox {
         command.env("E2E_FIREFOX", firefox);
     }
     let checks = Checks::default();
-    checks.run("firefox", || groups::run_tests(&checks, isolated(&command), || ()));
+    checks.run("firefox", || groups::run_tests(&checks, isolated(&command), 1, || ()));
     checks.close()
 }

@@ -9,15 +9,17 @@ use crate::{
     checks::Checks,
     demo, process,
     project::Project,
+    test_times::Stopwatch,
     tools::{self, Need, Tools, targets},
 };
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::mpsc,
     thread,
+    time::Instant,
 };
 
 /// The arguments that select the test programs of `e2e`.
@@ -25,11 +27,11 @@ pub(crate) const E2E_TARGETS: [&str; 4] = ["--test=e2e", "--test=system", "--tes
 
 /// Number of concurrent tests on the host. It can exceed the number of cores, because most tests wait
 /// for timers.
-const NATIVE_THREADS: &str = "8";
+const NATIVE_THREADS: usize = 8;
 
 /// Number of concurrent browser tests. Two browsers saturate a two-core machine, and more would make tests
 /// time out.
-const BROWSER_THREADS: &str = "2";
+const BROWSER_THREADS: usize = 2;
 
 /// The arguments that select the tests of [`Group::Wasm`].
 const WASM_TRACES: [&str; 3] = ["--test", "sim", "determinism"];
@@ -82,10 +84,11 @@ pub(crate) fn run_with(
             background();
             let Some(tools) = tools.wait() else { return };
             if has(Group::Wasm) {
-                checks.run("wasm traces", || run_tests(checks, wasm(project, tools, &WASM_TRACES), || ()));
+                checks.run("wasm traces", || run_tests(checks, wasm(project, tools, &WASM_TRACES), 1, || ()));
             }
             if has(Group::WasmCore) {
-                checks.run("wasm core tests", || run_tests(checks, wasm(project, tools, &WASM_CORE), || ()));
+                checks
+                    .run("wasm core tests", || run_tests(checks, wasm(project, tools, &WASM_CORE), 1, || ()));
             }
         });
 
@@ -94,37 +97,37 @@ pub(crate) fn run_with(
             .then(|| checks.run("test build", || build(project, groups)))
             .flatten();
         if has(Group::Native) {
-            let mut command = test(project);
-            command.env("RUST_TEST_THREADS", NATIVE_THREADS);
-            checks.run("native tests", || run_tests(checks, command, || hold = None));
+            checks.run("native tests", || run_tests(checks, test(project), NATIVE_THREADS, || hold = None));
         }
         if has(Group::Hundred) {
-            checks.run("hundred tests", || run_tests(checks, hundred(project), || ()));
+            checks.run("hundred tests", || run_tests(checks, hundred(project), 1, || ()));
         }
         drop(hold);
         if let (Some(e2e), Some(tools)) = (e2e, tools.wait()) {
-            let command = |program: &Path, threads: &str| e2e_command(project, tools, program, threads);
             if has(Group::System) {
-                checks.run("system tests", || run_tests(checks, command(&e2e.system, NATIVE_THREADS), || ()));
+                checks.run("system tests", || {
+                    run_tests(checks, e2e_command(project, tools, &e2e.system), NATIVE_THREADS, || ())
+                });
             }
             if has(Group::Clients) {
-                let mut command = command(&e2e.consul, NATIVE_THREADS);
+                let mut command = e2e_command(project, tools, &e2e.consul);
                 command.arg("libraries::");
-                checks.run("client tests", || run_tests(checks, command, || ()));
+                checks.run("client tests", || run_tests(checks, command, NATIVE_THREADS, || ()));
             }
             if has(Group::Browser) {
                 checks.run("browser tests", || {
-                    run_tests(checks, command(&e2e.browser, BROWSER_THREADS), || ())
+                    run_tests(checks, e2e_command(project, tools, &e2e.browser), BROWSER_THREADS, || ())
                 });
             }
         }
     });
+    checks.run("test times", || checks.save_test_times(&project.target().join("test-times.txt")));
 }
 
 /// Returns the command that runs one of the [`Programs`].
-pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path, threads: &str) -> Command {
+pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> Command {
     let mut command = Command::new(program);
-    command.args(["--test-threads", threads]).current_dir(project.root().join("e2e"));
+    command.current_dir(project.root().join("e2e"));
     set_browser_environment(project, tools, &mut command);
     command.envs(tools.clients.iter().cloned());
     tools.offer(&mut command);
@@ -132,10 +135,18 @@ pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path, thre
 }
 
 /// Runs a test command and shows its output. Calls `on_output` for each line that the tests print.
-pub(crate) fn run_tests(checks: &Checks, mut command: Command, mut on_output: impl FnMut()) -> Result<()> {
+pub(crate) fn run_tests(
+    checks: &Checks,
+    mut command: Command,
+    threads: usize,
+    mut on_output: impl FnMut(),
+) -> Result<()> {
+    command.env("RUST_TEST_THREADS", threads.to_string());
+    let mut stopwatch = Stopwatch::new(threads);
     let watched = process::watched(&mut command, |line| {
         on_output();
         checks.count(line);
+        checks.add_test_times(stopwatch.handle_line(line, Instant::now()));
     })?;
     if !watched.succeeded {
         bail!("{}", watched.why.join("\n"));
@@ -161,13 +172,13 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     // Selecting an integration test of the node makes cargo build the `rumormill` binary.
     command.args(["--no-run", "--test", "reference"]).args(E2E_TARGETS);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
+    ensure!(output.status.success(), "failed to build the end-to-end tests");
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     let messages = messages.collect::<Result<Vec<_>, _>>()?;
     let program = |name: &str| {
         let mut built = messages.iter().filter(|message| message["target"]["name"] == name);
-        let path =
-            built.find_map(|message| message["executable"].as_str()).filter(|_| output.status.success());
-        path.map(PathBuf::from).context("failed to build the end-to-end tests")
+        let path = built.find_map(|message| message["executable"].as_str());
+        path.map(PathBuf::from).with_context(|| format!("cargo did not build the test program {name}"))
     };
     Ok(Programs {
         consul: program("consul")?,
@@ -198,7 +209,7 @@ fn hundred(project: &Project) -> Command {
 fn wasm(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     let script = project.root().join("xtask").join("wasi.py");
     let mut command = project.cargo();
-    command.args(["test", "--quiet", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
+    command.args(["test", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
     command.args(["--package", "rumormill-core", "--package", "rumormill-sim"]).args(tests);
     command.env("CARGO_TARGET_WASM32_WASIP1_RUNNER", format!("python3 {}", script.display()));
     if let Some(wasmtime) = &tools.wasmtime {

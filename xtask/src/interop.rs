@@ -14,18 +14,17 @@ use anyhow::Result;
 const TIMING: &str = "timing::";
 
 /// Number of concurrent tests. Most of their time is spent waiting for the clients' own timers.
-const THREADS: &str = "4";
+const THREADS: usize = 4;
 
 pub(crate) fn run(project: &Project) -> Result<()> {
     isolation::check()?;
     let tools = tools::ensure(project, &[Need::Clients, Need::Interop])?;
     let programs = groups::build(project, &[])?;
     let checks = Checks::default();
-    for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", "1", &[TIMING])]
-    {
-        let mut command = groups::e2e_command(project, &tools, &programs.consul, threads);
+    for (name, threads, filter) in [("clients", THREADS, &["--skip", TIMING][..]), ("timing", 1, &[TIMING])] {
+        let mut command = groups::e2e_command(project, &tools, &programs.consul);
         command.args(filter);
-        checks.run(name, || groups::run_tests(&checks, isolated(&command), || ()));
+        checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, || ()));
     }
     checks.close()
 }

@@ -25,6 +25,7 @@ mod released;
 mod soak;
 mod standalone;
 mod tables;
+mod test_times;
 mod testkit;
 mod tools;
 mod verify;

@@ -23,7 +23,7 @@ mod random;
 mod reference;
 mod servers;
 
-use libtest_mimic::{Arguments, Completion, Trial};
+use libtest_mimic::{Completion, Trial};
 use rumormill_testkit::testing::until_within;
 use std::process::{Command, ExitCode};
 use std::time::Duration;
@@ -73,8 +73,8 @@ fn main() -> ExitCode {
         prometheus::victoria_metrics_sees_every_change();
         Ok(Completion::Completed)
     });
-    trials.insert(0, optional);
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    trials.push(optional);
+    rumormill_e2e::run_trials(trials)
 }
 
 #[track_caller]

@@ -11,7 +11,7 @@ mod recipes;
 mod rollouts;
 mod tutorial;
 
-use libtest_mimic::{Arguments, Completion, Trial};
+use libtest_mimic::{Completion, Trial};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::client::Client;
 use rumormill_node::trust::file;
@@ -73,7 +73,7 @@ fn main() -> ExitCode {
         OPENSSL: recipes::certificate_recipe_installs_only_valid_pairs,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    rumormill_e2e::run_trials(trials)
 }
 
 fn trial(name: &str, requirement: Requirement, test: fn()) -> Trial {
