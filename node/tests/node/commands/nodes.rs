@@ -51,7 +51,7 @@ fn cli_drives_nodes_through_crash_restart_and_leave() {
     drop(second);
     first.holds("second", "down");
     let status = succeeds(&["status", "--url", &first.url]);
-    assert!(status.contains("\nincident  [critical] second is down; since "), "{status}");
+    assert!(status.contains("incident  [critical] second is down; since "), "{status}");
     let second = Process::start("second", &listen, &["--join", &first.url]);
     first.holds("second", "alive");
     until("the store to resynchronise", || {

@@ -36,7 +36,11 @@ fn status_names_the_maintenance_of_a_node_without_instances() {
         read_to_string(stream).expect("the node responds");
         until(expected, || {
             let status = succeeds(&["status", "--insecure", "--url", &node.url]);
-            status.ends_with(&format!("incident  {expected}\n")).then_some(())
+            status
+                .lines()
+                .filter(|line| line.starts_with("incident"))
+                .eq([format!("incident  {expected}")])
+                .then_some(())
         });
     }
 }
