@@ -3,6 +3,8 @@
 mod error;
 mod name;
 mod settings;
+mod network;
+mod storage;
 mod start;
 
 pub use crate::observability::log::LogControl;

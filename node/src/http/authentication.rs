@@ -2,13 +2,14 @@
 //!
 //! A node serves TLS and plain HTTP on one port, and distinguishes them by the first byte. TLS is for clients
 //! that have the cluster key, and plain HTTP is for local clients and health probes. This module
-//! authenticates requests by key, token or login code. `authorization` handles authorisation, and `origin` defines
+//! authenticates requests by key, token or login code. `authorization` handles authorisation, and `access` defines
 //! the access rules for a cluster without a key.
 
+use super::access::{Access, ClientKind};
 use super::authorization::Permissions;
 use super::codes::{CODE_PREFIX, Codes};
-use super::origin::{Access, ClientKind, Refusal};
 use super::problem::Failure;
+use super::refusal::Refusal;
 use super::upgrade::Upgrade;
 use crate::net::address::{GOSSIP_PATH, OBSERVE_PATH};
 use crate::read::Interrupted;

@@ -2,13 +2,14 @@
 
 #![cfg_attr(not(feature = "consul"), allow(dead_code, reason = "only the Consul adapter has its own port"))]
 
+use super::access::Access;
 use super::admission::{Admission, Limits};
 use super::authentication::{Authenticator, KeySource};
 use super::guard::{Guard, Obstacle};
-use super::origin::{Access, Refusal};
 use super::page;
 use super::policy::Clients;
 use super::problem::Failure;
+use super::refusal::Refusal;
 use super::server;
 use crate::handle::NodeHandle;
 use crate::runtime::gate::Need;

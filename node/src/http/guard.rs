@@ -1,11 +1,12 @@
 //! Decides whether a request is served. The native API and the Consul API both use [`Guard::admit`], and differ only
 //! in how they report a rejection.
 
+use super::access::{self, Access};
 use super::authentication::{Authenticator, Caller};
 use super::authorization::Reach;
-use super::origin::{self, Access, Refusal};
 use super::policy::Clients;
 use super::problem::Failure;
+use super::refusal::Refusal;
 use crate::handle::NodeHandle;
 use crate::read::hide_progress;
 use crate::runtime::gate::Need;
@@ -75,7 +76,7 @@ impl Guard<'_> {
 
     async fn authenticate(&self, request: &Parts) -> Result<Caller, Refusal> {
         let addresses = async || match self.node {
-            Some(node) => origin::nodes(node).await,
+            Some(node) => access::nodes(node).await,
             None => Vec::new(),
         };
         self.authenticator.admit(self.access, request, addresses).await

@@ -1,15 +1,16 @@
 //! The steps that apply to every request on the node's port: the route's policy, the connection limit, the request
 //! timeout, metrics, and the CORS and security headers.
 
+use super::access::{Access, ClientKind};
 use super::admission::Admission;
 use super::authentication::Authenticator;
 use super::authorization::{Permissions, Reach};
 use super::guard::{Decision, Guard, Obstacle};
 use super::normalize::is_preflight;
-use super::origin::{Access, ClientKind, Refusal};
 use super::page;
 use super::policy::{Clients, Policy, ScopeRule};
 use super::problem::{BODY_BYTES_MAX, Failure, busy, full, problem};
+use super::refusal::Refusal;
 use super::requests::{Remote, Requests};
 use super::routes::{API_BASE, RouteTable};
 use crate::client;

@@ -32,6 +32,8 @@ mod observe;
 pub(crate) mod peers;
 mod openapi;
 mod origin;
+mod access;
+mod refusal;
 mod page;
 mod problem;
 mod prometheus;
@@ -55,8 +57,8 @@ pub use observe::{OBSERVERS_MAX, REQUEST_BYTES_MAX};
 pub use origin::{HostName, InvalidOrigin, Origin};
 pub use room::Room;
 
+pub(crate) use access::Access;
 pub(crate) use authentication::{Authenticator, KeySource};
-pub(crate) use origin::Access;
 pub(crate) use page::Page;
 pub(crate) use server::serve;
 pub use server::{CONNECTIONS_MAX, STRANGERS_MAX};

@@ -1,0 +1,93 @@
+//! Binds a starting node's port, and determines its advertised address and its access rules.
+
+use super::error::StartError;
+use super::settings::{DEFAULT_LISTEN, NodeBuilder};
+use crate::http::frontend::bind;
+use crate::http::{Access, HostName, Origin, Page};
+use crate::net::address::{GOSSIP_PATH, is_link_local, join_address};
+use rumormill_api::Protection;
+use rumormill_core::Address;
+use std::net::SocketAddr;
+use tokio::net::TcpListener;
+
+/// The parsed settings for a node's port.
+pub(super) struct NetworkSettings {
+    join: Vec<Address>,
+    advertise: Option<Address>,
+    origins: Vec<Origin>,
+    hosts: Vec<HostName>,
+    page: Page,
+}
+
+/// A port that is bound but not served yet.
+pub(super) struct Endpoint {
+    pub(super) listener: TcpListener,
+    pub(super) local: SocketAddr,
+    /// The advertised address.
+    pub(super) address: Address,
+    /// The join addresses, whose host names have not been resolved.
+    pub(super) join: Vec<Address>,
+    pub(super) protection: Protection,
+    pub(super) access: Access,
+    pub(super) page: Page,
+}
+
+impl NodeBuilder {
+    pub(super) fn parse_network_settings(&self) -> Result<NetworkSettings, StartError> {
+        let join = self.join.iter().map(|url| join_address(url)).collect::<Result<Vec<_>, _>>()?;
+        let advertise = self.advertise.as_deref().map(join_address).transpose()?;
+        let origins = self.origins.iter().map(|origin| origin.parse()).collect::<Result<Vec<Origin>, _>>()?;
+        let hosts = self.hosts.iter().map(|name| name.parse()).collect::<Result<Vec<HostName>, _>>()?;
+        let page = match self.page.clone() {
+            Some(folder) => Page::folder(&folder).ok_or(StartError::Page(folder))?,
+            None => Page::default(),
+        };
+        Ok(NetworkSettings { join, advertise, origins, hosts, page })
+    }
+
+    /// Binds the port. `adapter` is the address of an additional listener that gives access to the node.
+    pub(super) async fn bind_endpoint(
+        &self,
+        settings: NetworkSettings,
+        adapter: Option<SocketAddr>,
+    ) -> Result<Endpoint, StartError> {
+        let NetworkSettings { join, advertise, origins, hosts, page } = settings;
+        let listen = self.listen.as_deref().unwrap_or(DEFAULT_LISTEN);
+        let listen_error = |source| StartError::Listen { listen: listen.to_owned(), source };
+        let listener = bind(listen).await.map_err(listen_error)?;
+        let local = listener.local_addr().map_err(listen_error)?;
+        let address = match advertise {
+            Some(_) if self.outbound_only => return Err(StartError::OutboundOnlyAdvertises),
+            Some(address) => address,
+            None if !self.outbound_only && (local.ip().is_unspecified() || is_link_local(local.ip())) => {
+                return Err(StartError::Advertise(local));
+            }
+            None => {
+                Address::new(&format!("ws://{local}{GOSSIP_PATH}")).expect("a socket address is a valid host")
+            }
+        };
+        let mut listeners = [local].into_iter().chain(adapter);
+        let exposure = listeners.find_map(|local| others_reach(local, &self.origins, &self.hosts));
+        let protection = match (&self.keys, exposure) {
+            (Some(_), _) => Protection::Key,
+            (None, None) => Protection::Loopback,
+            (None, Some(_)) if self.insecure => Protection::None,
+            (None, Some(why)) => return Err(StartError::NoKey(why)),
+        };
+
+        let own = join.iter().cloned().chain([address.clone()]).chain(join_address(listen));
+        let access = Access::new(origins, hosts, own);
+        Ok(Endpoint { listener, local, address, join, protection, access, page })
+    }
+}
+
+/// Describes the setting that makes the node reachable from other machines, if there is one.
+fn others_reach(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
+    if !local.ip().to_canonical().is_loopback() {
+        return Some(format!("listening on {local}"));
+    }
+    if let Some(origin) = origins.first() {
+        return Some(format!("the origin '{origin}'"));
+    }
+    hosts.first().map(|host| format!("the host '{host}'"))
+}

@@ -1,0 +1,168 @@
+//! Waits for a node's readiness, and drains, flushes and stops the node.
+
+use super::node_handle::{JOIN_PAUSE, NodeHandle};
+use crate::runtime::disk::FlushError;
+use crate::runtime::driver::ExitReason;
+use crate::runtime::stopped::Stopped;
+use crate::runtime::store_driver::StoreDriver;
+use rumormill_core::engine::{LEAVE_GRACE, SyncState};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// Default time limit for a graceful leave. It is half of the 10 s that service managers commonly allow for
+/// shutdown.
+const LEAVE_MAX: Duration = Duration::from_secs(5);
+
+impl NodeHandle {
+    /// Waits until the node is ready: its first sync is complete, or has made no progress for the
+    /// [timeout](crate::NodeBuilder::sync_timeout).
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn ready(&self) -> Result<(), Stopped> {
+        // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
+        self.gate_opened().await?;
+        while self.call(StoreDriver::check_ready).await?.is_err() {
+            sleep(JOIN_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the node is [synced](SyncState::Synced). Unlike [`NodeHandle::ready`], this does not return
+    /// while data is missing, so use it between the steps of a rolling update.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn synced(&self) -> Result<(), Stopped> {
+        self.gate_opened().await?;
+        while self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
+            sleep(JOIN_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the node is ready, and marks it as synced if it is [incomplete](SyncState::Incomplete).
+    /// Returns `true` if it was. Use this only if every node that had the missing data is permanently lost.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn accept_data_loss(&self) -> Result<bool, Stopped> {
+        self.gate_opened().await?;
+        let accept = self.call(|driver| {
+            let now = driver.now();
+            driver.engine.accept_data_loss(now)
+        });
+        accept.await.inspect(|was_incomplete| {
+            if *was_incomplete {
+                tracing::warn!(node = %self.id(), "an operator accepted the loss of the missing data");
+            }
+        })
+    }
+
+    /// Makes `/readyz` fail from now on, so that load balancers stop sending requests before the node leaves.
+    /// The node continues to serve requests.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn drain(&self) -> Result<(), Stopped> {
+        self.call(|driver| driver.is_draining = true).await
+    }
+
+    /// Leaves the cluster gracefully, within five seconds.
+    ///
+    /// The node hands off its unreplicated writes to another member and announces that it is leaving. It then
+    /// stops gossiping, but still serves reads until [`NodeHandle::shutdown`]. Returns immediately if the
+    /// node has already left.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn leave(&self) -> Result<(), Stopped> {
+        self.leave_within(LEAVE_MAX).await
+    }
+
+    /// Like [`NodeHandle::leave`], but with a custom time limit for handing off a large store.
+    /// [`NodeHandle::left_behind`] reports the keys that were not handed off.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn leave_within(&self, limit: Duration) -> Result<(), Stopped> {
+        let limit = rumormill_core::Duration::from_micros(limit.as_micros().try_into().unwrap_or(u64::MAX));
+        self.call(move |driver| {
+            let now = driver.now();
+            let grace = LEAVE_GRACE * 5 / 4;
+            let handover = limit.as_micros().saturating_sub(grace.as_micros());
+            // If the node is already leaving, only wait for it to finish.
+            let _ = driver.engine.leave_within(rumormill_core::Duration::from_micros(handover), now);
+        })
+        .await?;
+        match self.left().await {
+            ExitReason::ShutDown | ExitReason::Failed => Err(Stopped),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the number of keys whose latest write is not known to have been replicated. This applies to a
+    /// node that is leaving or has left.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    #[doc(alias = "unreplicated keys")]
+    pub async fn left_behind(&self) -> Result<u64, Stopped> {
+        self.call(|driver| driver.engine.left_behind()).await
+    }
+
+    /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
+    /// reason.
+    pub async fn left(&self) -> ExitReason {
+        let mut ending = self.0.ending.clone();
+        let ended = ending.wait_for(Option::is_some).await;
+        // An orderly exit always sets a reason, so a missing one means a failure.
+        ended.ok().and_then(|ended| ended.clone()).unwrap_or(ExitReason::Failed)
+    }
+
+    /// Stops the node, closes its links and releases its port.
+    ///
+    /// Call [`NodeHandle::leave`] first for a graceful exit. Otherwise peers mark the node as down and keep
+    /// trying to reconnect.
+    pub async fn shutdown(&self) {
+        if let Some(disk) = &self.0.disk {
+            disk.finish().await;
+        }
+        self.0.caller.stop();
+        self.0.caller.ended().await;
+        // The sender never sends. It is dropped when the server exits.
+        let _ = self.0.served.clone().changed().await;
+        if let Some(disk) = &self.0.disk {
+            disk.closed().await;
+        }
+    }
+
+    /// Waits until all of this node's writes so far are on disk. Without this call, a healthy disk receives
+    /// them within 100 ms.
+    ///
+    /// # Errors
+    /// Fails if the node has no data directory or the disk write fails. The writes remain in memory and are
+    /// still replicated.
+    pub async fn flush(&self) -> Result<(), FlushError> {
+        self.disk()?.flush().await
+    }
+
+    /// Resolves when a shutdown has been requested.
+    pub(crate) async fn stopping(&self) {
+        self.0.caller.stopping().await;
+    }
+
+    pub(crate) fn is_gate_open(&self) -> bool {
+        *self.0.gate.borrow()
+    }
+
+    /// Waits for the gate without a time limit, for calls whose released signature has no error for it.
+    pub(crate) async fn gate_opened(&self) -> Result<(), Stopped> {
+        let mut gate = self.0.gate.clone();
+        tokio::select! {
+            biased;
+            opened = gate.wait_for(|is_open| *is_open) => opened.map(drop).map_err(|_| Stopped),
+            _ = self.left() => Err(Stopped),
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The state that all clones of a handle share, and the calls to the driver task.
+
+use crate::checks::policy::CheckPolicy;
+use crate::history::saver::Rewritten;
+use crate::observability::log::LogControl;
+use crate::runtime::budget::{Budget, UnsentResponses};
+use crate::runtime::disk::{DiskWatch, FlushError};
+use crate::runtime::driver::ExitReason;
+use crate::runtime::stopped::Stopped;
+use crate::runtime::store_driver::{StoreCaller, StoreDriver};
+use rumormill_core::{Address, NodeId};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+
+/// Maximum number of entries read in one call to the driver, which keeps each call to roughly a millisecond.
+pub(crate) const SLICE: usize = 250;
+
+/// Polling interval while waiting for a join or for readiness.
+pub(super) const JOIN_PAUSE: Duration = Duration::from_millis(20);
+
+/// A handle to a running node.
+///
+/// Cloning is cheap, and all clones refer to the same node. Dropping the handles does not stop the node; call
+/// [`NodeHandle::shutdown`] for that.
+#[derive(Debug, Clone)]
+pub struct NodeHandle(pub(crate) Arc<Inner>, Option<Arc<str>>);
+
+#[derive(Debug)]
+pub(crate) struct Inner {
+    pub(crate) id: NodeId,
+    pub(crate) address: Address,
+    pub(crate) local: SocketAddr,
+    pub(crate) zone_tag: String,
+    pub(crate) requires_seed: bool,
+    pub(crate) caller: StoreCaller,
+    /// The budget for pages that contain a large set.
+    pub(crate) large_pages: Budget,
+    pub(crate) unsent_responses: UnsentResponses,
+    pub(crate) acceptor: crate::runtime::driver::Acceptor,
+    /// The directory of the dashboard's files, or `None` for the embedded dashboard.
+    pub(crate) page: Option<std::path::PathBuf>,
+    pub(crate) ending: watch::Receiver<Option<ExitReason>>,
+    /// `true` once the node has been ready.
+    pub(crate) gate: watch::Receiver<bool>,
+    pub(crate) served: watch::Receiver<()>,
+    pub(crate) disk: Option<DiskWatch>,
+    /// `None` if the node has no history file.
+    pub(crate) history_rewrites: Option<watch::Receiver<Rewritten>>,
+    pub(crate) log: Option<Arc<dyn LogControl>>,
+    /// IDs of the service instances that the HTTP API must not change.
+    pub(crate) reserved: watch::Sender<Vec<String>>,
+    pub(crate) check_policy: CheckPolicy,
+    /// Wakes the task that runs the timers and checks of the service instances.
+    pub(crate) registry_changed: Notify,
+    /// The listen address of the DNS server, once it has started.
+    #[cfg(feature = "dns")]
+    pub(crate) dns: std::sync::OnceLock<SocketAddr>,
+}
+
+impl NodeHandle {
+    pub(crate) fn new(inner: Inner) -> Self {
+        Self(Arc::new(inner), None)
+    }
+
+    /// Returns a handle whose writes the history attributes to the access token called `name`.
+    pub(crate) fn with_author(&self, name: Option<&str>) -> Self {
+        Self(self.0.clone(), name.map(Arc::from))
+    }
+
+    /// Returns the name of the access token to which this handle's writes are attributed.
+    pub(crate) fn author(&self) -> Option<Arc<str>> {
+        self.1.clone()
+    }
+
+    pub(crate) fn zone_tag(&self) -> &str {
+        &self.0.zone_tag
+    }
+
+    /// Returns the node's name.
+    pub fn id(&self) -> &NodeId {
+        &self.0.id
+    }
+
+    /// Returns the address that the node advertises to its peers. For an outbound-only node, this is the address
+    /// that it listens on, which accepts no links.
+    pub fn address(&self) -> &Address {
+        &self.0.address
+    }
+
+    /// Returns the socket address that the node listens on.
+    pub fn local_addr(&self) -> SocketAddr {
+        self.0.local
+    }
+
+    /// Returns the base URL of the node's dashboard and HTTP API.
+    pub fn url(&self) -> String {
+        format!("http://{}", self.0.local)
+    }
+
+    /// Returns the disk state, or an error if the node has no data directory.
+    pub(crate) fn disk(&self) -> Result<&DiskWatch, FlushError> {
+        self.0.disk.as_ref().ok_or(FlushError::NoDisk)
+    }
+
+    pub(crate) async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut StoreDriver) -> T + Send + 'static,
+    ) -> Result<T, Stopped> {
+        self.0.caller.call(call).await.ok_or(Stopped)
+    }
+}

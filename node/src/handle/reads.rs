@@ -1,0 +1,99 @@
+//! Reads a node's status, trace and individual keys.
+
+use super::node_handle::NodeHandle;
+use crate::runtime::convert::{self, Entry, plain};
+use crate::runtime::stopped::Stopped;
+use crate::runtime::store_driver::{extended_status, status};
+use rumormill_api::{EntryView, ExtendedStatus, StatusView};
+use rumormill_core::TraceRecord;
+use rumormill_core::store::Key;
+use serde::de::DeserializeOwned;
+
+/// An error from [`NodeHandle::get_as`].
+#[non_exhaustive]
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    /// The value cannot be deserialised as the requested type.
+    #[error("failed to deserialise the value: {0}")]
+    Type(#[from] serde_json::Error),
+    /// The node has stopped.
+    #[error(transparent)]
+    Stopped(#[from] Stopped),
+}
+
+impl NodeHandle {
+    /// Returns the node's status.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn status(&self) -> Result<StatusView, Stopped> {
+        self.call(|driver| status(driver)).await
+    }
+
+    /// Returns [`NodeHandle::status`] together with the fields that were added after version 0.1.1.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn extended_status(&self) -> Result<ExtendedStatus, Stopped> {
+        self.call(|driver| extended_status(driver)).await
+    }
+
+    /// Returns the value of a key: for example a register's value or a counter's sum. Returns `None` if the
+    /// key does not exist or is invalid.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn get(&self, key: &str) -> Result<Option<serde_json::Value>, Stopped> {
+        Ok(self.entry(key).await?.map(|entry| entry.value))
+    }
+
+    /// Returns the value of a key, deserialised as `T`.
+    ///
+    /// ```
+    /// # use rumormill_node::Node;
+    /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = Node::builder().listen("127.0.0.1:0").start().await?;
+    /// node.set("ports", vec![80, 443]).await?;
+    /// assert_eq!(node.get_as::<Vec<u16>>("ports").await?, Some(vec![80, 443]));
+    /// # Ok(())
+    /// # }
+    /// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(run())?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the value cannot be deserialised as `T`, or if the node has stopped.
+    pub async fn get_as<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, ReadError> {
+        let entry = self.entry_view(key).await?;
+        Ok(entry.map(|entry| serde_json::from_str(entry.value.0.get())).transpose()?)
+    }
+
+    /// Returns the entry for a key, including its author, timestamp and version.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn entry(&self, key: &str) -> Result<Option<EntryView>, Stopped> {
+        Ok(self.entry_view(key).await?.map(plain))
+    }
+
+    /// Returns the entry for a key in the form that the HTTP API sends.
+    pub(crate) async fn entry_view(&self, key: &str) -> Result<Option<Entry>, Stopped> {
+        let Ok(key) = Key::new(key) else { return Ok(None) };
+        self.call(move |driver| convert::entry(&driver.engine, &key)).await
+    }
+
+    /// Returns the node's recent events, oldest first.
+    ///
+    /// Individual messages are traced only while an observer is connected, for ten seconds after a call to
+    /// this method, or while the log level is `debug`.
+    ///
+    /// # Errors
+    /// Fails if the node has stopped.
+    pub async fn trace(&self) -> Result<Vec<TraceRecord>, Stopped> {
+        self.call(|driver| {
+            let now = driver.now();
+            driver.listener.recent(&mut driver.engine, now)
+        })
+        .await
+    }
+}
