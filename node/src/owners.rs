@@ -38,8 +38,9 @@ impl NodeHandle {
 /// A suspected member keeps its keys, because most suspicions are refuted. A member without an address, such
 /// as a browser client, is never an owner.
 pub fn owners(key: &str, count: usize, members: &[MemberView]) -> Vec<NodeId> {
-    let is_healthy =
-        |it: &&MemberView| matches!(it.status, Status::Alive | Status::Suspect) && it.address.is_some();
+    let is_healthy = |member: &&MemberView| {
+        matches!(member.status, Status::Alive | Status::Suspect) && member.address.is_some()
+    };
     let mut nodes: Vec<&NodeId> = members.iter().filter(is_healthy).map(|member| &member.id).collect();
     // Nodes of all versions must agree, so this weight function must never change.
     nodes.sort_by_cached_key(|node| (Reverse(xxh3_64(format!("{node}\0{key}").as_bytes())), *node));

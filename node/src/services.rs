@@ -71,25 +71,32 @@ pub struct Registered {
 
 impl Registered {
     fn new(Instance { id, service, persist, .. }: &Instance, replaced: Option<Instance>) -> Self {
-        let old = replaced.as_ref().map(|old| &old.service);
-        let port = old.and_then(|old| old.port).filter(|port| Some(*port) != service.port).map(|port| {
-            format!(
-                "replaced the instance '{id}', which had port {port}; to run several instances on one node, give \
-                 each its own ID with --id"
-            )
-        });
-        let address =
-            service.address.as_deref().filter(|_| old.is_none_or(|old| old.address != service.address));
-        let name = old.map(|old| &old.name).filter(|name| **name != service.name).map(|name| {
-            format!("replaced the instance '{id}' of the service '{name}'; to keep both, use another --id")
-        });
-        let persistence = replaced.as_ref().filter(|old| old.persist && !persist).map(|_| {
-            format!(
-                "the instance '{id}' no longer survives a restart; add it again with --persist to keep it"
-            )
-        });
-        let warnings = [name.or(port), persistence, address.and_then(address_warning)];
-        Self { warnings: warnings.into_iter().flatten().collect(), replaced }
+        let mut warnings = Vec::new();
+        if let Some(old) = &replaced {
+            if old.service.name != service.name {
+                let name = &old.service.name;
+                warnings.push(format!(
+                    "replaced the instance '{id}' of the service '{name}'; to keep both, use another --id"
+                ));
+            } else if let Some(port) = old.service.port
+                && service.port != Some(port)
+            {
+                warnings.push(format!(
+                    "replaced the instance '{id}', which had port {port}; to run several instances on one \
+                     node, give each its own ID with --id"
+                ));
+            }
+            if old.persist && !persist {
+                warnings.push(format!(
+                    "the instance '{id}' no longer survives a restart; add it again with --persist to keep it"
+                ));
+            }
+        }
+        let is_new_address = replaced.as_ref().is_none_or(|old| old.service.address != service.address);
+        if is_new_address && let Some(address) = &service.address {
+            warnings.extend(address_warning(address));
+        }
+        Self { warnings, replaced }
     }
 }
 

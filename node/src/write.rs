@@ -362,10 +362,14 @@ pub(crate) fn apply(
     }
     let now = driver.now();
     let what = change.describe();
-    let attributed = driver.history.as_ref().filter(|_| token.is_some());
-    attributed.inspect(|history| history.set_token(token));
+    let attributed = if token.is_some() { driver.history.as_ref() } else { None };
+    if let Some(history) = attributed {
+        history.set_token(token);
+    }
     let changed = change.make(&mut driver.engine, key, now);
-    attributed.inspect(|history| history.set_token(None));
+    if let Some(history) = attributed {
+        history.set_token(None);
+    }
     let changed = changed?;
     if changed {
         note(driver, key, what);

@@ -33,7 +33,10 @@ pub fn host(text: &str) -> Option<&str> {
     let name = text.strip_suffix('.').unwrap_or(text);
     // A name of only digits and dots is a port or a mistyped IP address.
     let is_numeric = name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    (!is_numeric && name.len() <= HOST_BYTES_MAX && name.split('.').all(is_label)).then_some(text)
+    if is_numeric || name.len() > HOST_BYTES_MAX {
+        return None;
+    }
+    name.split('.').all(is_label).then_some(text)
 }
 
 /// Returns `true` if `text` is a valid DNS label.

@@ -127,7 +127,7 @@ impl Blocking {
         // The watcher's task may lag behind, and a client must never receive data older than its last read.
         watcher.refresh(&self.context, arrived).await?;
         let differs =
-            |answer: &Option<CachedAnswer>| answer.as_ref().is_some_and(|it| it.fingerprint != known);
+            |answer: &Option<CachedAnswer>| answer.as_ref().is_some_and(|answer| answer.fingerprint != known);
         if differs(&latest.borrow()) {
             sleep(OUTDATED_DELAY).await;
         }

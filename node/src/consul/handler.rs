@@ -122,7 +122,8 @@ fn move_token(head: &mut Parts, params: &Params) -> Result<(), Error> {
     let has_bearer = authorization.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer "));
     let in_header =
         head.headers.get("x-consul-token").map(HeaderValue::as_bytes).filter(|token| !token.is_empty());
-    if let Some(token) = in_header.or(params.get("token").filter(|_| !has_bearer).map(str::as_bytes)) {
+    let in_query = if has_bearer { None } else { params.get("token").map(str::as_bytes) };
+    if let Some(token) = in_header.or(in_query) {
         let bearer = HeaderValue::from_bytes(&[b"Bearer ", token].concat());
         let bearer = bearer.map_err(|_| Error::denied("the token contains control characters"))?;
         head.headers.insert(header::AUTHORIZATION, bearer);

@@ -106,7 +106,11 @@ async fn deregister_check(node: &NodeHandle, id: String) -> Result<(), InstanceE
 fn maintenance_reason(params: &Params) -> Result<Option<String>, Error> {
     let missing = || Error::invalid("the parameter enable is missing; use enable=true or enable=false");
     let is_enabled = params.boolean("enable")?.ok_or_else(missing)?;
-    Ok(is_enabled.then(|| note(params.get("reason").unwrap_or("No reason was given"))))
+    if !is_enabled {
+        return Ok(None);
+    }
+    let reason = params.get("reason").unwrap_or("No reason was given");
+    Ok(Some(note(reason)))
 }
 
 /// Applies a change to the registry, and waits until it is on disk.

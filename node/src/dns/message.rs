@@ -36,8 +36,10 @@ pub(super) struct Source<'a> {
 /// Returns the response to a query. Returns `None` if the message is not a query, so that two servers cannot
 /// respond to each other in a loop.
 pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -> Option<Vec<u8>> {
-    let asked =
-        Header::from_bytes(bytes).ok().filter(|it| it.metadata.message_type == MessageType::Query)?.metadata;
+    let asked = Header::from_bytes(bytes)
+        .ok()
+        .filter(|header| header.metadata.message_type == MessageType::Query)?
+        .metadata;
     let mut response = Message::response(asked.id, asked.op_code);
     response.metadata = Metadata::response_from_request(&asked);
     let Ok(request) = Message::from_vec(bytes) else {
@@ -148,7 +150,7 @@ impl Source<'_> {
         }
         let all = zone.records(name).into_iter().flatten();
         let (mut aliases, mut found): (Vec<&RData>, Vec<&RData>) =
-            all.partition(|it| matches!(it, RData::CNAME(_)));
+            all.partition(|record| matches!(record, RData::CNAME(_)));
         found.retain(|data| is_wanted(data));
         let (chosen, most) = if found.is_empty() { (&mut aliases, 1) } else { (&mut found, usize::MAX) };
         chosen.shuffle(&mut rand::rng());

@@ -207,11 +207,17 @@ impl NodeHandle {
         let token = self.author();
         let written = self.call(move |driver| {
             let mut count = 0;
-            let outcome = steps.into_iter().try_for_each(|Step { key, value, .. }| {
-                let change = value.map_or(Checked::Delete, |value| Checked::Set(value, None));
-                write::apply(driver, &key, change, token.clone()).map(|_| count += 1)
-            });
-            (count, outcome)
+            for Step { key, value, .. } in steps {
+                let change = match value {
+                    Some(value) => Checked::Set(value, None),
+                    None => Checked::Delete,
+                };
+                if let Err(error) = write::apply(driver, &key, change, token.clone()) {
+                    return (count, Err(error));
+                }
+                count += 1;
+            }
+            (count, Ok(()))
         });
         written.await.unwrap_or_else(|stopped| (0, Err(stopped.into())))
     }

@@ -142,7 +142,10 @@ impl<'a> SavedFrame<'a> {
         let (store_hash, lines) = lines.split_first_chunk()?;
         let at = Instant::from_micros(u64::from_le_bytes(*at));
         let checkpoint = Checkpoint { at, store_hash: u64::from_le_bytes(*store_hash) };
-        (xxh3_64(body) == u64::from_le_bytes(*hash)).then_some((Self { checkpoint, lines }, rest))
+        if xxh3_64(body) != u64::from_le_bytes(*hash) {
+            return None;
+        }
+        Some((Self { checkpoint, lines }, rest))
     }
 
     /// Passes each record to `load`, with its key. `version_of` returns the version in a record, whose author is

@@ -27,7 +27,7 @@ pub(super) struct Step {
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
-    skipped: Vec<(Key, &'static str)>,
+    skipped: Vec<SkippedKey>,
 }
 
 impl Plan {
@@ -71,7 +71,10 @@ impl Plan {
 
     /// Lists a key that cannot be restored. `reason` is a [`SkippedKey::reason`].
     pub(super) fn skip(&mut self, key: &Key, reason: &'static str) {
-        self.skipped.push((key.clone(), reason));
+        let mut skipped = SkippedKey::default();
+        skipped.key = key.to_string();
+        skipped.reason = reason.to_owned();
+        self.skipped.push(skipped);
     }
 
     /// Returns a hash that changes if the plan or a value that it replaces changes.
@@ -93,17 +96,12 @@ impl Plan {
             change.version = step.version.map(format_id);
             change
         };
-        let skipped = |(key, reason): &(Key, &str)| {
-            let mut skipped = SkippedKey::default();
-            skipped.key = key.to_string();
-            skipped.reason = (*reason).to_owned();
-            skipped
-        };
+
         let mut view = RollbackView::default();
         view.applied = applied;
         view.plan = self.hash();
         view.changes = self.steps.iter().map(change).collect();
-        view.skipped = self.skipped.iter().map(skipped).collect();
+        view.skipped.clone_from(&self.skipped);
         view
     }
 }

@@ -209,7 +209,7 @@ impl Table {
                 snapshot.preserve(list.expect("every key in the index has a list"));
             }
         }
-        (!snapshot.frame.is_empty()).then(|| snapshot.frame.take_records())
+        if snapshot.frame.is_empty() { None } else { Some(snapshot.frame.take_records()) }
     }
 
     pub(super) fn end_snapshot(&mut self) {

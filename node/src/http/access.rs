@@ -79,8 +79,11 @@ impl Access {
             return if is_subresource(request) { Err(Refusal::Part) } else { Ok(ClientKind::Own) };
         };
         let host = self.host(request)?;
+        if origins.next().is_some() {
+            return Err(Refusal::NoOrigin);
+        }
         let origin = sent.to_str().ok().and_then(|origin| origin.parse::<Origin>().ok());
-        let origin = origin.filter(|_| origins.next().is_none()).ok_or(Refusal::NoOrigin)?;
+        let origin = origin.ok_or(Refusal::NoOrigin)?;
         if host.is_some_and(|host| self.is_own(&origin, &host)) {
             return Ok(ClientKind::Own);
         }
@@ -154,8 +157,9 @@ fn is_subresource(request: &Parts) -> bool {
         values.next().is_some_and(|value| value == word) && values.next().is_none()
     };
     let is_from_here = is(SEC_FETCH_SITE, "same-origin") || is(SEC_FETCH_SITE, "none");
-    let is_framed =
-        ["iframe", "frame", "fencedframe", "object", "embed"].iter().any(|it| is(SEC_FETCH_DEST, it));
+    let is_framed = ["iframe", "frame", "fencedframe", "object", "embed"]
+        .iter()
+        .any(|destination| is(SEC_FETCH_DEST, destination));
     let is_opened = request.method == Method::GET && is(SEC_FETCH_MODE, "navigate") && !is_framed;
     request.headers.contains_key(SEC_FETCH_SITE) && !is_from_here && !is_opened
 }

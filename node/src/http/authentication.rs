@@ -142,7 +142,11 @@ impl Authenticator {
     /// Issues a one-time login code for the dashboard. Returns `None` if the cluster has no key, because no
     /// login is needed.
     pub(super) fn code(&self, claims: Claims, lifetime: Duration) -> Option<String> {
-        self.proofs.as_ref().map(|_| self.codes.make(claims, lifetime, clock::since_boot()))
+        if self.proofs.is_some() {
+            Some(self.codes.make(claims, lifetime, clock::since_boot()))
+        } else {
+            None
+        }
     }
 
     /// Derives from `token` a token that is valid only at `node` and has the same lifetime.

@@ -57,7 +57,7 @@ async fn gossip(
              this node and pass it with --tls-cert and --tls-key";
         return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
     }
-    let guest = authenticator.guest(&upgrade).filter(|_| is_guest);
+    let guest = if is_guest { authenticator.guest(&upgrade) } else { None };
     let mut answer = upgrade.open(socket_config(is_guest), async move |mut socket| {
         if is_guest && guest.is_none() {
             // A browser exposes a close reason to the page, but not the body of a failed handshake.

@@ -240,7 +240,9 @@ impl Observer {
     }
 
     async fn run(&mut self, badge: Option<String>) -> Result<Never, CloseReason> {
-        if let Some(token) = self.permissions.token.clone().filter(|_| self.permissions.is_new) {
+        if self.permissions.is_new
+            && let Some(token) = self.permissions.token.clone()
+        {
             self.send_message(&ServerMessage::Token { token, at: None }).await?;
         }
         self.send_snapshot(badge).await?;
@@ -353,7 +355,10 @@ impl Observer {
     /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
     /// eavesdropper could read them.
     async fn send_failover_tokens(&mut self) -> Result<(), CloseReason> {
-        let Some(token) = self.permissions.token.as_ref().filter(|_| self.has_new) else { return Ok(()) };
+        if !self.has_new {
+            return Ok(());
+        }
+        let Some(token) = &self.permissions.token else { return Ok(()) };
         self.has_new = false;
         let others = self.members.values().filter(|member| {
             let address = member.address.as_deref().and_then(|address| Address::new(address).ok());

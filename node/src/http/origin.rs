@@ -31,8 +31,10 @@ impl Host {
             "" | ":" => None,
             port => {
                 let digits = port.strip_prefix(':')?;
-                let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
-                Some(is_number.then(|| digits.parse().ok()).flatten()?)
+                if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+                    return None;
+                }
+                Some(digits.parse().ok()?)
             }
         };
         Some((host, port))
@@ -111,7 +113,7 @@ impl FromStr for Origin {
         let place = place.strip_suffix('/').unwrap_or(place);
         let why =
             "is not a valid origin: expected only a scheme, host and port, such as https://gossip.example";
-        let origin = is_web.then(|| Self::new(is_secure, place)).flatten();
+        let origin = if is_web { Self::new(is_secure, place) } else { None };
         origin.ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
     }
 }

@@ -49,8 +49,8 @@ impl Failure {
 
     /// Adds the cluster name to a 401 response, because a client needs it to create a token.
     pub(super) fn with_cluster(mut self, cluster: Option<&str>) -> Self {
-        self.1.cluster =
-            cluster.filter(|_| self.0.status == StatusCode::UNAUTHORIZED.as_u16()).map(Into::into);
+        let is_unauthorized = self.0.status == StatusCode::UNAUTHORIZED.as_u16();
+        self.1.cluster = if is_unauthorized { cluster.map(Into::into) } else { None };
         self
     }
 }

@@ -127,12 +127,15 @@ pub struct OutOfReach {
 
 /// Checks that the nodes at `join` can reach the advertised address.
 pub(crate) fn check_reach(advertise: &Address, join: &[Address]) -> Result<(), OutOfReach> {
+    if !is_loopback(advertise.host()) {
+        return Ok(());
+    }
     let is_elsewhere = |address: &&Address| {
         let number = place(address).map(|place| place.ip());
         // Binding succeeds only for a local address.
         number.is_some_and(|number| !number.is_loopback() && UdpSocket::bind((number, 0)).is_err())
     };
-    match join.iter().filter(|_| is_loopback(advertise.host())).find(is_elsewhere) {
+    match join.iter().find(is_elsewhere) {
         Some(join) => Err(OutOfReach { advertise: advertise.clone(), join: join.clone() }),
         None => Ok(()),
     }

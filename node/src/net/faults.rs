@@ -21,8 +21,8 @@ pub struct Faults {
 struct Shared {
     /// Node names by listen address.
     names: Mutex<BTreeMap<String, NodeId>>,
-    /// Pairs of partitioned nodes, with the smaller name first.
-    cuts: watch::Sender<BTreeSet<(NodeId, NodeId)>>,
+    /// Pairs of partitioned nodes.
+    cuts: watch::Sender<BTreeSet<NodePair>>,
 }
 
 impl Default for Faults {
@@ -44,7 +44,7 @@ impl Faults {
     pub fn cut(&self, one_side: &[NodeId], other_side: &[NodeId]) {
         self.shared.cuts.send_modify(|cuts| {
             for one in one_side {
-                cuts.extend(other_side.iter().map(|other| pair(one, other)));
+                cuts.extend(other_side.iter().map(|other| NodePair::new(one, other)));
             }
         });
     }
@@ -61,7 +61,7 @@ impl Faults {
     /// Returns the path between `from` and the node at `address`, or `None` if no node is registered there.
     pub(crate) fn wire(&self, from: &NodeId, address: &str) -> Option<Wire> {
         let to = self.names().get(address).cloned()?;
-        Some(Wire { pair: pair(from, &to), cuts: self.shared.cuts.subscribe() })
+        Some(Wire { pair: NodePair::new(from, &to), cuts: self.shared.cuts.subscribe() })
     }
 
     fn names(&self) -> MutexGuard<'_, BTreeMap<String, NodeId>> {
@@ -72,8 +72,8 @@ impl Faults {
 /// The network path between two nodes.
 #[derive(Debug)]
 pub(crate) struct Wire {
-    pair: (NodeId, NodeId),
-    cuts: watch::Receiver<BTreeSet<(NodeId, NodeId)>>,
+    pair: NodePair,
+    cuts: watch::Receiver<BTreeSet<NodePair>>,
 }
 
 impl Wire {
@@ -90,6 +90,15 @@ impl Wire {
     }
 }
 
-fn pair(one: &NodeId, other: &NodeId) -> (NodeId, NodeId) {
-    if one <= other { (one.clone(), other.clone()) } else { (other.clone(), one.clone()) }
+/// An unordered pair of nodes.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct NodePair {
+    lower: NodeId,
+    higher: NodeId,
+}
+
+impl NodePair {
+    fn new(one: &NodeId, other: &NodeId) -> Self {
+        Self { lower: one.min(other).clone(), higher: one.max(other).clone() }
+    }
 }

@@ -41,9 +41,36 @@ struct Run {
 
 impl Run {
     fn of(member: Option<&Member>) -> Self {
-        let run = |it: &Member| Self { generation: it.generation, services: it.metadata.services.clone() };
+        let run = |member: &Member| Self {
+            generation: member.generation,
+            services: member.metadata.services.clone(),
+        };
         member.map(run).unwrap_or_default()
     }
+}
+
+/// The member or the service instance that an incident is about.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    node: &'a NodeId,
+    service: Option<&'a str>,
+}
+
+impl<'a> Subject<'a> {
+    fn member(node: &'a NodeId) -> Self {
+        Self { node, service: None }
+    }
+
+    fn service(node: &'a NodeId, id: &'a str) -> Self {
+        Self { node, service: Some(id) }
+    }
+}
+
+#[derive(Debug)]
+struct FailedLink {
+    peer: NodeId,
+    failed_at: Instant,
+    reason: String,
 }
 
 /// The incidents that this node has observed, oldest first.
@@ -59,7 +86,7 @@ pub(crate) struct Incidents {
     /// immediately, although the member list may already show it as active again.
     last_inactive: Option<NodeId>,
     /// The latest link failures, oldest first.
-    failed: VecDeque<(NodeId, Instant, String)>,
+    failed: VecDeque<FailedLink>,
     /// The time of the latest event of a failing instance that [`Self::classify`] has not handled yet.
     unclassified: Option<Instant>,
 }
@@ -84,25 +111,32 @@ impl Incidents {
                     if is_trouble { self.runs.remove(id) } else { self.runs.insert(id.clone(), run) };
                 // A node can restart before any peer suspects it.
                 if let Some(before) = before.filter(|before| before.generation != generation && !is_trouble) {
-                    self.begin((id, None), Status::Down.as_str(), &before, now);
+                    self.begin(Subject::member(id), Status::Down.as_str(), &before, now);
                 }
                 // A change from down, left or purged to left is an operator's `forget`, which closes the
                 // incident without opening another.
-                let latest =
-                    self.kept.iter().map(|it| &it.base).rfind(|it| it.node == *id && it.service.is_none());
+                let latest = self
+                    .kept
+                    .iter()
+                    .map(|incident| &incident.base)
+                    .rfind(|incident| incident.node == *id && incident.service.is_none());
                 let was_purged = was.is_none()
-                    && latest.is_some_and(|it| it.then.as_deref().is_none_or(|it| it == REMOVED));
+                    && latest.is_some_and(|incident| {
+                        incident.then.as_deref().is_none_or(|outcome| outcome == REMOVED)
+                    });
                 let is_forgotten = status == Status::Left
                     && (was_purged || matches!(was, Some(Status::Down | Status::Left)));
-                self.note((id, None), status.as_str(), is_trouble && !is_forgotten, members, now);
+                self.note(Subject::member(id), status.as_str(), is_trouble && !is_forgotten, members, now);
                 // If this node could not reach the member, it may have received the leave message late.
                 if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
-                    self.note_began_earlier((id, None));
+                    self.note_began_earlier(Subject::member(id));
                 }
-                let cause =
-                    self.failed.iter().rfind(|(peer, at, _)| peer == id && now.since(*at) <= CAUSE_WITHIN);
-                if let Some((.., reason)) = cause.cloned() {
-                    self.explain((id, None), &reason);
+                let cause = self
+                    .failed
+                    .iter()
+                    .rfind(|link| link.peer == *id && now.since(link.failed_at) <= CAUSE_WITHIN);
+                if let Some(reason) = cause.map(|link| link.reason.clone()) {
+                    self.explain(Subject::member(id), &reason);
                 }
             }
             // The services of an inactive member are covered by the member's own incident.
@@ -117,41 +151,55 @@ impl Incidents {
                 let service = (node.clone(), name.to_string());
                 let was_known = self.services.remove(&service);
                 if members.is_active(node) && self.last_inactive.as_ref() != Some(node) {
-                    self.note((node, Some(name)), state, is_trouble, members, now);
+                    self.note(Subject::service(node, name), state, is_trouble, members, now);
                     if !was_known {
-                        self.note_began_earlier((node, Some(name)));
+                        self.note_began_earlier(Subject::service(node, name));
                     }
-                    self.services.extend(health.map(|_| service));
-                    if let Some(index) = self.open_index((node, Some(name))) {
+                    if health.is_some() {
+                        self.services.insert(service);
+                    }
+                    if let Some(index) = self.open_index(Subject::service(node, name)) {
                         self.unclassified = Some(now);
                         // A later reason may belong to a new incident, which `classify` decides.
                         if self.kept[index].extension.service_name.is_none() {
-                            self.explain((node, Some(name)), reason);
+                            self.explain(Subject::service(node, name), reason);
                         }
                     }
                 } else {
-                    self.note((node, Some(name)), "gone with its node", false, members, now);
+                    self.note(Subject::service(node, name), "gone with its node", false, members, now);
                 }
             }
             Event::LinkDown { peer: Some(peer), code: None, reason } => {
                 // Drop the advice after the semicolon, which applies only to join addresses.
                 let reason = reason.split(';').next().unwrap_or_default();
-                self.explain((peer, None), reason);
+                self.explain(Subject::member(peer), reason);
                 self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
-                self.failed.push_back((peer.clone(), now, reason.to_string()));
+                self.failed.push_back(FailedLink {
+                    peer: peer.clone(),
+                    failed_at: now,
+                    reason: reason.to_string(),
+                });
             }
             // A failure before a successful connection does not explain later incidents.
-            Event::LinkUp { peer, .. } => self.failed.retain(|(failed, ..)| failed != peer),
+            Event::LinkUp { peer, .. } => self.failed.retain(|link| link.peer != *peer),
             Event::Round { .. } => {
                 // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
-                for open in self.kept.iter_mut().map(|it| &mut it.base).filter(|it| it.until_us.is_none()) {
+                for open in self
+                    .kept
+                    .iter_mut()
+                    .map(|incident| &mut incident.base)
+                    .filter(|incident| incident.until_us.is_none())
+                {
                     let then = if open.service.as_deref() == Some(MERGE_SUBJECT) {
                         (now.since(Instant::from_micros(open.since_us)) >= MERGE_OPEN_FOR)
                             .then_some("expired")
                     } else {
                         members.member(&open.node).is_none().then_some(REMOVED)
                     };
-                    (open.until_us, open.then) = then.map(|then| (now.as_micros(), then.to_owned())).unzip();
+                    if let Some(then) = then {
+                        open.until_us = Some(now.as_micros());
+                        open.then = Some(then.to_owned());
+                    }
                 }
             }
             _ => {}
@@ -160,9 +208,9 @@ impl Incidents {
 
     /// Opens an incident for a merge of two clusters that `via` detected when it connected to `peer`.
     pub(crate) fn on_merge(&mut self, via: &NodeId, peer: &NodeId, members: &Members, now: Instant) {
-        self.begin((via, Some(MERGE_SUBJECT)), "merged", &Run::of(members.member(via)), now);
+        self.begin(Subject::service(via, MERGE_SUBJECT), "merged", &Run::of(members.member(via)), now);
         let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
-        self.explain((via, Some(MERGE_SUBJECT)), &reason);
+        self.explain(Subject::service(via, MERGE_SUBJECT), &reason);
     }
 
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events
@@ -174,7 +222,7 @@ impl Incidents {
             if !is_maintenance && instance.service.health == Health::Up {
                 continue;
             }
-            let subject = (&member.id, Some(instance.id.as_str()));
+            let subject = Subject::service(&member.id, &instance.id);
             let Some(mut index) = self.open_index(subject) else { continue };
             let Extended { base, extension, .. } = &mut self.kept[index];
             if extension.service_name.is_some() && extension.maintenance != is_maintenance {
@@ -205,39 +253,33 @@ impl Incidents {
         list
     }
 
-    fn open_index(&self, (node, service): (&NodeId, Option<&str>)) -> Option<usize> {
+    fn open_index(&self, Subject { node, service }: Subject<'_>) -> Option<usize> {
         self.kept.iter().rposition(|Extended { base, .. }| {
             base.until_us.is_none() && base.node == *node && base.service.as_deref() == service
         })
     }
 
-    fn open(&mut self, subject: (&NodeId, Option<&str>)) -> Option<&mut IncidentView> {
+    fn open(&mut self, subject: Subject<'_>) -> Option<&mut IncidentView> {
         let index = self.open_index(subject)?;
         Some(&mut self.kept[index].base)
     }
 
-    fn note_began_earlier(&mut self, subject: (&NodeId, Option<&str>)) {
+    fn note_began_earlier(&mut self, subject: Subject<'_>) {
         if let Some(incident) = self.open(subject) {
             incident.began_earlier = true;
         }
     }
 
-    fn explain(&mut self, subject: (&NodeId, Option<&str>), reason: &str) {
-        if let Some(incident) = self.open(subject).filter(|it| it.state != Status::Left.as_str()) {
+    fn explain(&mut self, subject: Subject<'_>, reason: &str) {
+        if let Some(incident) = self.open(subject).filter(|incident| incident.state != Status::Left.as_str())
+        {
             reason.clone_into(&mut incident.reason);
         }
     }
 
     /// Records the new state of a member or a service, closing and opening incidents as needed.
-    fn note(
-        &mut self,
-        subject: (&NodeId, Option<&str>),
-        state: &str,
-        is_trouble: bool,
-        members: &Members,
-        now: Instant,
-    ) {
-        let (node, service) = subject;
+    fn note(&mut self, subject: Subject<'_>, state: &str, is_trouble: bool, members: &Members, now: Instant) {
+        let Subject { node, service } = subject;
         let run = Run::of(members.member(node));
         if let Some(open) = self.open(subject) {
             // A suspicion that ends with the member being down is a single incident.
@@ -257,9 +299,10 @@ impl Incidents {
         }
     }
 
-    fn begin(&mut self, (node, service): (&NodeId, Option<&str>), state: &str, run: &Run, now: Instant) {
+    fn begin(&mut self, Subject { node, service }: Subject<'_>, state: &str, run: &Run, now: Instant) {
         if self.kept.len() == KEPT_MAX {
-            self.kept.remove(self.kept.iter().position(|it| it.base.until_us.is_some()).unwrap_or(0));
+            self.kept
+                .remove(self.kept.iter().position(|incident| incident.base.until_us.is_some()).unwrap_or(0));
         }
         let mut extension = IncidentExtension::default();
         if service.is_none() {
@@ -304,7 +347,7 @@ mod tests {
     }
 
     fn views(incidents: &Incidents) -> Vec<IncidentView> {
-        incidents.kept.clone().into_iter().map(|it| it.base).collect()
+        incidents.kept.clone().into_iter().map(|incident| incident.base).collect()
     }
 
     /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
@@ -335,14 +378,18 @@ mod tests {
     fn check(course: &[(u64, Status)], expected: &[&str]) {
         let mut incidents = Incidents::default();
         play(&mut incidents, "c", course);
-        let words = |it: IncidentView| {
-            let end = it.until_us.zip(it.then).map(|(at, then)| format!("{at} {then}")).unwrap_or_default();
+        let words = |incident: IncidentView| {
+            let end = incident
+                .until_us
+                .zip(incident.then)
+                .map(|(at, then)| format!("{at} {then}"))
+                .unwrap_or_default();
             format!(
                 "{} ({}) {}{}..{end}",
-                it.state,
-                it.reason,
-                if it.began_earlier { "<" } else { "" },
-                it.since_us
+                incident.state,
+                incident.reason,
+                if incident.began_earlier { "<" } else { "" },
+                incident.since_us
             )
         };
         assert_eq!(views(&incidents).into_iter().map(words).collect::<Vec<_>>(), expected);
@@ -373,7 +420,8 @@ mod tests {
         play(&mut incidents, "c", &[(1, Status::Down)]);
         incidents.on_event(&Event::Round { number: 1 }, &Members::default(), Instant::from_micros(5));
         play(&mut incidents, "c", &[(1, Status::Left)]);
-        let ends: Vec<_> = views(&incidents).into_iter().map(|it| (it.until_us, it.then)).collect();
+        let ends: Vec<_> =
+            views(&incidents).into_iter().map(|incident| (incident.until_us, incident.then)).collect();
         assert_eq!(ends, [(Some(5), Some(REMOVED.to_owned()))]);
     }
 
@@ -406,7 +454,8 @@ mod tests {
         update(2, Status::Alive, "mail", true);
         update(2, Status::Down, "mail", true);
         update(3, Status::Alive, "search", true);
-        let affected: Vec<_> = incidents.kept.clone().into_iter().map(|it| it.extension.affected).collect();
+        let affected: Vec<_> =
+            incidents.kept.clone().into_iter().map(|incident| incident.extension.affected).collect();
         assert_eq!(affected, [["shop"], ["mail"]]);
     }
 
@@ -430,7 +479,7 @@ mod tests {
         let mut incidents = Incidents::default();
         play(&mut incidents, "c", &[(1, Status::Down)]);
         play(&mut incidents, "c", &[(1, Status::Left)]);
-        let ends: Vec<_> = views(&incidents).into_iter().map(|it| it.then).collect();
+        let ends: Vec<_> = views(&incidents).into_iter().map(|incident| incident.then).collect();
         assert_eq!(ends, [Some("left".to_owned())]);
     }
 
@@ -439,7 +488,7 @@ mod tests {
         let mut incidents = Incidents::default();
         let course = [(1, Status::Alive), (2, Status::Alive), (2, Status::Suspect), (3, Status::Alive)];
         play(&mut incidents, "c", &course);
-        let runs: Vec<_> = views(&incidents).iter().map(|it| it.generation.0).collect();
+        let runs: Vec<_> = views(&incidents).iter().map(|incident| incident.generation.0).collect();
         assert_eq!(runs, [1, 2]);
     }
 
@@ -460,7 +509,7 @@ mod tests {
             };
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        let earlier: Vec<_> = views(&incidents).iter().map(|it| it.began_earlier).collect();
+        let earlier: Vec<_> = views(&incidents).iter().map(|incident| incident.began_earlier).collect();
         assert_eq!(earlier, [true, false, true]);
     }
 
@@ -492,7 +541,7 @@ mod tests {
             let event = Event::Service { node: node.clone(), name: "web".into(), health, reason: "".into() };
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        let ends: Vec<_> = views(&incidents).into_iter().filter_map(|it| it.then).collect();
+        let ends: Vec<_> = views(&incidents).into_iter().filter_map(|incident| incident.then).collect();
         assert_eq!(ends, ["restarted", WITHDRAWN]);
     }
 
@@ -509,7 +558,7 @@ mod tests {
         ] {
             incidents.on_event(&event, &members, Instant::from_micros(2));
         }
-        assert!(views(&incidents).iter().all(|it| it.service.is_none()));
+        assert!(views(&incidents).iter().all(|incident| incident.service.is_none()));
     }
 
     #[test]

@@ -39,9 +39,14 @@ impl Trace {
     /// Returns the records. If any were evicted, the first record gives their number.
     pub(crate) fn records(&self) -> Vec<TraceRecord> {
         let mut kept = self.older.iter().chain(&self.newer).cloned().peekable();
-        let first = kept.peek().filter(|_| self.forgotten > 0).cloned();
-        let skipped = first.map(|first| TraceRecord { event: TraceEvent::Skipped(self.forgotten), ..first });
-        skipped.into_iter().chain(kept).collect()
+        let mut records = Vec::new();
+        if self.forgotten > 0
+            && let Some(first) = kept.peek()
+        {
+            records.push(TraceRecord { event: TraceEvent::Skipped(self.forgotten), ..first.clone() });
+        }
+        records.extend(kept);
+        records
     }
 }
 

@@ -114,8 +114,9 @@ fn copy_attributes(old: &Path, new: &File) -> io::Result<()> {
     let Ok(length) = listxattr(old, &mut names[..]) else { return Ok(()) };
     // The new file may have inherited a list from its directory.
     let _ = fremovexattr(new, ACL);
-    for name in
-        names[..length].split(|byte| *byte == 0).filter(|it| !it.is_empty() && !CONTENT_BOUND.contains(it))
+    for name in names[..length]
+        .split(|byte| *byte == 0)
+        .filter(|name| !name.is_empty() && !CONTENT_BOUND.contains(name))
     {
         let copied = getxattr(old, name, &mut value[..])
             .and_then(|length| fsetxattr(new, name, &value[..length], XattrFlags::empty()));

@@ -168,7 +168,8 @@ mod tests {
         let memory = store.memory() as u64;
         let mut admitted = |limit| {
             let mut capacity = Capacity::new(u64::MAX, Some(limit), &mut store);
-            [Growth::Data, Growth::CounterShare, Growth::None].map(|it| capacity.admit(&store, || it).is_ok())
+            [Growth::Data, Growth::CounterShare, Growth::None]
+                .map(|growth| capacity.admit(&store, || growth).is_ok())
         };
         assert_eq!(admitted(memory + 1), [true, true, true]);
         assert_eq!(admitted(memory), [false, true, true]);

@@ -88,6 +88,14 @@ pub(crate) fn tell(answer: &mut HeaderMap) {
     answer.insert(CLOCK, HeaderValue::from(unix().as_micros()));
 }
 
+/// The difference between a peer's clock and this node's.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ClockOffset {
+    pub(crate) remote: SocketAddr,
+    /// The offset in microseconds, which is positive if the peer is ahead.
+    pub(crate) ahead_us: i64,
+}
+
 /// How far each peer's clock was ahead of this node's [`Clock`] when it was last dialled, in microseconds.
 #[derive(Debug, Default)]
 pub(crate) struct PeerClocks(VecDeque<(SocketAddr, i64)>);
@@ -204,7 +212,7 @@ mod tests {
         }
         let trace = reader.trace().await.expect("the node is running");
         let noticed =
-            trace.iter().filter(|it| matches!(&it.event, TraceEvent::Node(Event::ClockAhead { .. })));
+            trace.iter().filter(|record| matches!(&record.event, TraceEvent::Node(Event::ClockAhead { .. })));
         assert!(noticed.count() > 1, "{trace:?}");
         ahead.shutdown().await;
         reader.shutdown().await;

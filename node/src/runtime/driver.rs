@@ -389,9 +389,9 @@ where
     fn on_link_event(&mut self, report: LinkEvent) {
         let now = self.now();
         match report {
-            LinkEvent::Up { link, codec, ahead } => {
-                if let Some((remote, ahead_us)) = ahead {
-                    self.peer_clocks.note(remote, ahead_us);
+            LinkEvent::Up { link, codec, clock_offset } => {
+                if let Some(offset) = clock_offset {
+                    self.peer_clocks.note(offset.remote, offset.ahead_us);
                 }
                 self.engine.handle(Input::LinkUp { link, codec }, now);
             }
@@ -461,9 +461,9 @@ where
             };
             // Sending fails only if the driver has exited.
             match outcome {
-                Ok(Dialled { socket, codec, credential, ahead }) => {
+                Ok(Dialled { socket, codec, credential, clock_offset }) => {
                     debug!(target: "rumormill_node::driver", "connected");
-                    if reports.send(LinkEvent::Up { link, codec, ahead }).await.is_ok() {
+                    if reports.send(LinkEvent::Up { link, codec, clock_offset }).await.is_ok() {
                         link::run_link(link, codec, socket, inbox, reports, Cuts { wire, credential }).await;
                     }
                 }

@@ -40,7 +40,10 @@ pub(crate) fn check(badge: &str, proofs: Option<&Proofs>) -> Option<NodeId> {
         let proof = BASE64URL_NOPAD.decode(proof.as_bytes()).unwrap_or_default();
         keys.iter().any(|key| hmac::verify(key, name.as_bytes(), &proof).is_ok())
     };
-    parts.take(super::KEYS_MAX).any(is_proved).then(|| NodeId::new(name).ok()).flatten()
+    if !parts.take(super::KEYS_MAX).any(is_proved) {
+        return None;
+    }
+    NodeId::new(name).ok()
 }
 
 fn keys(proofs: Option<&Proofs>) -> Vec<hmac::Key> {
@@ -72,7 +75,8 @@ mod tests {
         ] {
             let badge = draw(drawn);
             let name = badge.split('.').next().and_then(|name| NodeId::new(name).ok());
-            assert_eq!(check(&badge, checked), name.filter(|_| is_good), "{badge}");
+            let expected = if is_good { name } else { None };
+            assert_eq!(check(&badge, checked), expected, "{badge}");
         }
         let mine = draw(Some(&before));
         let other = draw(Some(&before));

@@ -41,7 +41,7 @@ impl Introduction {
         self.0.as_ref().map(|(proofs, binding)| proofs.offer(binding))
     }
 
-    /// Verifies the server's proof in the response headers. Returns the bond that limits the lifetime of the
+    /// Verifies the server's proof in the response headers. Returns the credential that limits the lifetime of the
     /// connection, or `None` for a plaintext connection.
     ///
     /// # Errors

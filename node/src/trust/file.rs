@@ -256,7 +256,8 @@ mod tests {
             match read(&path) {
                 Ok(_) => assert!(is_taken, "{mode:o}"),
                 Err(error) => {
-                    assert!(!is_taken && error.to_string().contains("chmod go-w"), "{mode:o}: {error}")
+                    assert!(!is_taken, "{mode:o}: {error}");
+                    assert!(error.to_string().contains("chmod go-w"), "{mode:o}:{error}");
                 }
             }
         }

@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bond_ends_when_its_key_is_removed() {
+    async fn credential_is_invalidated_when_its_key_is_removed() {
         let old = Key::random();
         let new = Key::random();
         let here = Binding::for_tests(1);

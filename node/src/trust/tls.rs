@@ -96,8 +96,15 @@ pub(super) fn checked(
 pub(crate) struct Binding {
     /// The exporter value, which only the two endpoints know.
     secret: [u8; 32],
-    /// The CA and the peer's certificate chain to verify against it. `None` if no CA is configured.
-    shown: Option<(Arc<Ca>, Arc<[CertificateDer<'static>]>)>,
+    /// `None` if no CA is configured.
+    peer_chain: Option<UnverifiedChain>,
+}
+
+/// A peer's certificate chain, and the CA to verify it against.
+#[derive(Clone)]
+struct UnverifiedChain {
+    ca: Arc<Ca>,
+    certificates: Arc<[CertificateDer<'static>]>,
 }
 
 impl AsRef<[u8]> for Binding {
@@ -109,8 +116,11 @@ impl AsRef<[u8]> for Binding {
 impl Binding {
     fn of<Data>(connection: &ConnectionCommon<Data>, ca: Option<&Arc<Ca>>) -> io::Result<Self> {
         let secret = connection.export_keying_material([0; 32], LABEL, None).map_err(io::Error::other)?;
-        let shown = ca.map(|ca| (ca.clone(), connection.peer_certificates().unwrap_or_default().into()));
-        Ok(Self { secret, shown })
+        let peer_chain = ca.map(|ca| UnverifiedChain {
+            ca: ca.clone(),
+            certificates: connection.peer_certificates().unwrap_or_default().into(),
+        });
+        Ok(Self { secret, peer_chain })
     }
 
     /// Returns `true` if the cluster's CA signed the peer's certificate, or if no CA is configured.
@@ -118,12 +128,12 @@ impl Binding {
     /// Call this only after the peer has proved that it has a key. An unauthenticated client could craft a
     /// chain that is expensive to verify.
     pub(crate) fn is_certified(&self) -> bool {
-        self.shown.as_ref().is_none_or(|(ca, shown)| ca.check(shown).is_ok())
+        self.peer_chain.as_ref().is_none_or(|chain| chain.ca.check(&chain.certificates).is_ok())
     }
 
     #[cfg(test)]
     pub(super) fn for_tests(number: u8) -> Self {
-        Self { secret: [number; 32], shown: None }
+        Self { secret: [number; 32], peer_chain: None }
     }
 }
 

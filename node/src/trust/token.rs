@@ -133,8 +133,10 @@ impl Proofs {
         node: &NodeId,
         now: SystemTime,
     ) -> Result<(Claims, Credential), BadToken> {
-        let known = token.len() <= TEXT_BYTES_MAX && token.starts_with(TOKEN_PREFIX);
-        let key = known.then(|| self.signer(token)).flatten().ok_or(BadToken::Unknown)?;
+        if token.len() > TEXT_BYTES_MAX || !token.starts_with(TOKEN_PREFIX) {
+            return Err(BadToken::Unknown);
+        }
+        let key = self.signer(token).ok_or(BadToken::Unknown)?;
         // The signature is valid, so a holder of the cluster key wrote every field.
         let Fields { claims, from, until, id, node: only } = Fields::parse(token).ok_or(BadToken::Unknown)?;
         let id = TokenId(id.to_owned());

@@ -75,8 +75,12 @@ fn names_resolve_to_healthiest_instances() {
         ("rumormill.", "AXFR", Refused, ""),
     ] {
         let response = ask(&query(name, kind), Transport::Udp, &zone);
-        let told: Vec<_> =
-            response.answers.iter().chain(&response.additionals).map(|it| it.data.to_string()).collect();
+        let told: Vec<_> = response
+            .answers
+            .iter()
+            .chain(&response.additionals)
+            .map(|record| record.data.to_string())
+            .collect();
         assert_eq!((response.metadata.response_code, &*told.join(", ")), (code, records), "{name} {kind}");
         let is_absent = told.is_empty() && [NoError, NXDomain].contains(&code);
         assert_eq!(response.authorities.len(), usize::from(is_absent), "{name} {kind}");
@@ -92,7 +96,8 @@ fn long_answers_are_shuffled_and_truncated() {
     let few = zone(&services[..10]);
     let many = zone(&services);
     let [mut a, srv] = ["A", "SRV"].map(|kind| query("shop.service.rumormill.", kind));
-    let shape = |it: Message| (it.metadata.truncation, it.answers.len(), it.additionals.len());
+    let shape =
+        |message: Message| (message.metadata.truncation, message.answers.len(), message.additionals.len());
     assert_eq!(shape(ask(&a, Transport::Udp, &many)), (true, 29, 0));
     assert_eq!(shape(ask(&srv, Transport::Tcp, &many)), (false, 60, 60));
     assert_eq!(shape(ask(&srv, Transport::Udp, &few)), (false, 10, 0));
@@ -161,7 +166,8 @@ fn leaving_node_answers_as_before_and_maintenance_is_never_a_fallback() {
         ("b.node.rumormill.", "A", ""),
     ] {
         let response = ask(&query(name, kind), Transport::Udp, &zone);
-        let answers = Vec::from_iter(response.answers.iter().map(|it| it.data.to_string())).join(", ");
+        let answers =
+            Vec::from_iter(response.answers.iter().map(|record| record.data.to_string())).join(", ");
         assert_eq!((response.metadata.response_code, &*answers), (ResponseCode::NoError, records), "{name}");
     }
 }

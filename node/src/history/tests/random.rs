@@ -95,7 +95,15 @@ impl Run {
         let mut faults = match seed % 10 {
             0 => Vec::new(),
             1 => vec![Fault::Kill],
-            _ => FAULTS.into_iter().filter(|_| rng.below(5) < 2).collect(),
+            _ => {
+                let mut faults = Vec::new();
+                for fault in FAULTS {
+                    if rng.below(5) < 2 {
+                        faults.push(fault);
+                    }
+                }
+                faults
+            }
         };
         if faults.contains(&Fault::WrongClock) {
             // A node does not remember the steps of its clock for longer than its versions.
@@ -199,7 +207,15 @@ impl Run {
 
     fn draw_fault(&mut self, fault: Fault) -> Action {
         match fault {
-            Fault::Partition => Action::Isolate((0..self.size).filter(|_| self.rng.below(3) == 0).collect()),
+            Fault::Partition => {
+                let mut isolated = Vec::new();
+                for node in 0..self.size {
+                    if self.rng.below(3) == 0 {
+                        isolated.push(node);
+                    }
+                }
+                Action::Isolate(isolated)
+            }
             Fault::Kill => Action::Stop(self.pick(&[Stop::Kill, Stop::KillDuringCommit])),
             Fault::PowerFailure => {
                 Action::Stop(Stop::PowerFailure { kept_percent: self.pick(&[0, 50, 90, 98, 100]) })

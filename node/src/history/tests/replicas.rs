@@ -13,7 +13,7 @@ fn token_name_travels_with_rumors_and_repair_but_not_through_a_store_without_his
     b.receive(&a.store, rumor.clone());
     repair(&mut b.store, &mut c.store);
     d.receive(&store("released"), rumor);
-    assert_eq!([&a, &b, &c].map(|it| it.versions("k")), [["1/bot/Current"]; 3]);
+    assert_eq!([&a, &b, &c].map(|replica| replica.versions("k")), [["1/bot/Current"]; 3]);
     assert_eq!(d.versions("k"), ["1/?/Current"]);
 }
 

@@ -187,8 +187,9 @@ pub(crate) async fn seen_here(
     let asked = Writer { node: writer, generation: run };
     node.call(move |driver| {
         let store = driver.engine.state();
-        let of_life =
-            store.writers_of(&asked.node).find(|it| is_of_generation(it.generation, asked.generation));
+        let of_life = store
+            .writers_of(&asked.node)
+            .find(|writer| is_of_generation(writer.generation, asked.generation));
         SeenView { writes: store.seen_up_to(of_life.unwrap_or(&asked)) }
     })
     .await

@@ -4,7 +4,7 @@ use super::socket::{failure, socket_config};
 use crate::net::address::{self, at, pinned};
 use crate::net::faults::Wire;
 use crate::net::resolver;
-use crate::runtime::clock::Clock;
+use crate::runtime::clock::{Clock, ClockOffset};
 use crate::trust::{self, Credential, KEY, NoKey, Proofs, Stream};
 use hyper::{StatusCode, Uri, header};
 use rumormill_core::engine::LinkFailure;
@@ -30,9 +30,8 @@ pub(crate) struct Dialled {
     pub(crate) codec: Codec,
     /// The cluster key that authenticated the link, if any.
     pub(crate) credential: Option<Credential>,
-    /// The peer's socket address and its clock offset in microseconds (positive if the peer is ahead), if
-    /// known.
-    pub(crate) ahead: Option<(SocketAddr, i64)>,
+    /// `None` if the peer did not report its time.
+    pub(crate) clock_offset: Option<ClockOffset>,
 }
 
 /// A failed dial, with a message for the operator and, for network errors, a classification for the engine.
@@ -106,13 +105,14 @@ async fn connect(
     let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
     let (socket, response) =
         opened.map_err(|error| Undialled { is_refused: true, ..refused(error, has_key).into() })?;
-    let ahead = clock.compare(response.headers(), asked).map(|ahead_us| (remote, ahead_us));
+    let clock_offset =
+        clock.compare(response.headers(), asked).map(|ahead_us| ClockOffset { remote, ahead_us });
     let no_key = |NoKey| Undialled {
         is_refused: true,
         ..Undialled::from("the peer has none of this cluster's keys".to_owned())
     };
     let credential = introduction.check(response.headers()).map_err(no_key)?;
-    Ok(Dialled { socket, codec: negotiated(&response)?, credential, ahead })
+    Ok(Dialled { socket, codec: negotiated(&response)?, credential, clock_offset })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not

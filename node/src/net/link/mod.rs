@@ -11,6 +11,7 @@ pub(crate) use dial::{Dialled, Undialled, dial};
 pub(crate) use socket::socket_config;
 
 use super::faults::Wire;
+use crate::runtime::clock::ClockOffset;
 use crate::trust::{Credential, ended};
 use bytes::Bytes;
 use futures_util::{FutureExt, Sink, SinkExt, Stream};
@@ -20,7 +21,6 @@ use rumormill_core::wire::{FRAME_BYTES_MAX, Refusal};
 use rumormill_core::{CloseCode, Codec, LinkId};
 use std::borrow::Cow;
 use std::future::poll_fn;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -44,8 +44,8 @@ pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// An event that a link task reports to the driver.
 #[derive(Debug)]
 pub(crate) enum LinkEvent {
-    /// An outbound link is established. See [`Dialled::ahead`].
-    Up { link: LinkId, codec: Codec, ahead: Option<(SocketAddr, i64)> },
+    /// An outbound link is established. See [`Dialled::clock_offset`].
+    Up { link: LinkId, codec: Codec, clock_offset: Option<ClockOffset> },
     /// A frame was received.
     Received { link: LinkId, frame: Bytes },
     /// The peer violated the transport protocol.

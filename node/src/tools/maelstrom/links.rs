@@ -192,7 +192,8 @@ impl Links {
             return self.accepted.get(&(peer.to_owned(), number)).copied();
         }
         let id = LinkId::Dialed(number);
-        self.wires.get(&id).filter(|wire| wire.peer == peer).map(|_| id)
+        let wire = self.wires.get(&id)?;
+        if wire.peer == peer { Some(id) } else { None }
     }
 
     fn forget(&mut self, link: LinkId) -> Option<Wire> {

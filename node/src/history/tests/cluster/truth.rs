@@ -38,6 +38,13 @@ impl Read {
     }
 }
 
+/// The reads of all keys on one node, and the time from which they held.
+#[derive(Debug)]
+struct Observation {
+    since: Instant,
+    reads: Vec<Read>,
+}
+
 /// A time in which a node ran and its clock was not stepped.
 #[derive(Debug)]
 pub(super) struct Period {
@@ -83,8 +90,7 @@ impl Purge {
 #[derive(Debug, Default)]
 pub(super) struct NodeTruth {
     pub(super) periods: Vec<Period>,
-    /// The reads of all keys, each with the time from which they held.
-    reads: Vec<(Instant, Vec<Read>)>,
+    reads: Vec<Observation>,
     /// For each write, the time at which the store received it or a successor. A crash can undo that.
     pub(super) arrivals: Vec<Option<Instant>>,
     /// The hash of the store when `arrivals` was last updated, or `None` after a start.
@@ -95,15 +101,15 @@ pub(super) struct NodeTruth {
 
 impl NodeTruth {
     pub(super) fn reads_at(&self, time: Instant) -> &[Read] {
-        let next = self.reads.partition_point(|(since, _)| *since <= time);
-        &self.reads[next.saturating_sub(1)].1
+        let next = self.reads.partition_point(|observation| observation.since <= time);
+        &self.reads[next.saturating_sub(1)].reads
     }
 
     /// Returns the last value of a key that differs from the current one, and the time at which reads began to
     /// return it.
     pub(super) fn previous_value(&self, key_index: usize) -> Option<(Instant, &Option<String>)> {
         let mut values: Vec<_> =
-            self.reads.iter().map(|(since, reads)| (*since, &reads[key_index].value)).collect();
+            self.reads.iter().map(|Observation { since, reads }| (*since, &reads[key_index].value)).collect();
         values.dedup_by_key(|(_, value)| *value);
         values.into_iter().nth_back(1)
     }
@@ -119,7 +125,11 @@ impl NodeTruth {
     /// Returns `true` if a read has ever returned the value of `write`.
     pub(super) fn has_returned(&self, write: &Write) -> bool {
         write.value.is_some()
-            && self.reads.iter().flat_map(|(_, reads)| reads).any(|read| read.value == write.value)
+            && self
+                .reads
+                .iter()
+                .flat_map(|observation| &observation.reads)
+                .any(|read| read.value == write.value)
     }
 
     fn current_period(&mut self) -> &mut Period {
@@ -143,7 +153,7 @@ impl Truth {
 
     /// Returns the times at which the reads of a node changed.
     pub(crate) fn change_times(&self, node: usize) -> Vec<Instant> {
-        self.nodes[node].reads.iter().map(|(since, _)| *since).collect()
+        self.nodes[node].reads.iter().map(|observation| observation.since).collect()
     }
 
     /// Returns what the clock of a node showed at `time`, or would have shown without the node's downtime.
@@ -210,8 +220,8 @@ impl Truth {
     pub(super) fn observe_reads(&mut self, node: usize, store: &Store, now: Instant) {
         let reads: Vec<Read> = self.keys.iter().map(|key| Read::of(store, key)).collect();
         let known = &mut self.nodes[node].reads;
-        if known.last().is_none_or(|(_, last)| *last != reads) {
-            known.push((now, reads));
+        if known.last().is_none_or(|last| last.reads != reads) {
+            known.push(Observation { since: now, reads });
         }
     }
 
