@@ -62,13 +62,13 @@ impl NodeHandle {
 /// The tasks that poll one peer.
 struct PolledPeer {
     /// The sequence number that each writer's task waits for.
-    wanted: HashMap<Writer, watch::Sender<u32>>,
+    awaited_sequences: HashMap<Writer, watch::Sender<u32>>,
     permits: Arc<Semaphore>,
 }
 
 impl Default for PolledPeer {
     fn default() -> Self {
-        Self { wanted: HashMap::new(), permits: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        Self { awaited_sequences: HashMap::new(), permits: Arc::new(Semaphore::new(REQUESTS_MAX)) }
     }
 }
 
@@ -79,14 +79,14 @@ pub(crate) async fn query_released_peers(node: NodeHandle, mut queries: mpsc::Un
     while let Some(Query { peer, writer, sequence }) = queries.recv().await {
         while tasks.try_join_next().is_some() {
             peers.retain(|_, polled| {
-                polled.wanted.retain(|_, task| !task.is_closed());
-                !polled.wanted.is_empty()
+                polled.awaited_sequences.retain(|_, task| !task.is_closed());
+                !polled.awaited_sequences.is_empty()
             });
         }
         let polled = peers.entry(peer.clone()).or_default();
-        if polled.wanted.get(&writer).is_none_or(|task| task.send(sequence).is_err()) {
+        if polled.awaited_sequences.get(&writer).is_none_or(|task| task.send(sequence).is_err()) {
             let (sender, receiver) = watch::channel(sequence);
-            polled.wanted.insert(writer.clone(), sender);
+            polled.awaited_sequences.insert(writer.clone(), sender);
             tasks.spawn(poll(node.clone(), peer, writer, receiver, polled.permits.clone()));
         }
     }

@@ -7,7 +7,7 @@ use crate::handle::{NodeHandle, Stopped};
 use crate::observability::events::Start;
 use crate::observability::subscription::Subscription;
 use crate::read::{Feed, Reader};
-use crate::runtime::convert::{KeyEvent, plain};
+use crate::runtime::convert::{KeyEvent, to_entry_view};
 use futures_util::Stream;
 use rumormill_api::{MemberEvent, WatchEvent};
 use std::pin::Pin;
@@ -111,7 +111,7 @@ impl Stream for Watch {
 
 fn to_public(event: KeyEvent) -> WatchEvent {
     let KeyEvent { id, at_us, from, key, kind, entry } = event;
-    WatchEvent { id, at_us, from, key, kind, entry: entry.map(|entry| plain(entry.base)) }
+    WatchEvent { id, at_us, from, key, kind, entry: entry.map(|entry| to_entry_view(entry.base)) }
 }
 
 /// A stream of member status changes. Use [`MemberEvents::next`] or the [`Stream`] implementation.

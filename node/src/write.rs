@@ -3,8 +3,8 @@
 //! A write is either applied locally at once and then replicated, or rejected without any effect.
 
 use crate::handle::{NodeHandle, Stopped};
-use crate::runtime::capacity::{Exceeded, Growth};
-use crate::runtime::convert::{self, Entry, plain};
+use crate::runtime::capacity::{ExceededLimit, Growth};
+use crate::runtime::convert::{self, Entry, to_entry_view};
 use crate::runtime::gate::{self, NotReady};
 use crate::runtime::store_driver::{StoreDriver, sync_view};
 use rumormill_api::EntryView;
@@ -96,7 +96,7 @@ pub enum ChangeError {
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The [`Condition`] is not met.
-    #[error("{}", unmet(.key, .current.as_deref()))]
+    #[error("{}", precondition_message(.key, .current.as_deref()))]
     PreconditionFailed {
         /// The key that was written.
         key: Key,
@@ -136,7 +136,7 @@ pub enum ChangeError {
     NotReady(#[from] NotReady),
 }
 
-impl Exceeded {
+impl ExceededLimit {
     pub(crate) fn into_error(self) -> ChangeError {
         match self {
             Self::Bytes { bytes } => ChangeError::Full { bytes },
@@ -145,7 +145,7 @@ impl Exceeded {
     }
 }
 
-fn unmet(key: &Key, current: Option<&EntryView>) -> String {
+fn precondition_message(key: &Key, current: Option<&EntryView>) -> String {
     match current {
         Some(entry) => format!(
             "precondition failed: '{key}' is now a {} with version {}; read it again before retrying",
@@ -282,14 +282,14 @@ impl NodeHandle {
         condition: Condition,
     ) -> Result<Written, ChangeError> {
         let (changed, entry) = self.change_checked(key, change.try_into()?, condition).await?;
-        Ok(Written { changed, entry: entry.map(plain) })
+        Ok(Written { changed, entry: entry.map(to_entry_view) })
     }
 
     /// Like [`NodeHandle::change`], but takes and returns values as exact JSON text, as the HTTP API does.
     pub(crate) async fn change_checked(
         &self,
         key: &str,
-        change: Checked,
+        change: ValidatedChange,
         condition: Condition,
     ) -> Result<(bool, Option<Entry>), ChangeError> {
         if key.starts_with(OWN_PREFIX) {
@@ -310,7 +310,7 @@ impl NodeHandle {
     pub(crate) async fn change_any(
         &self,
         key: &str,
-        change: Checked,
+        change: ValidatedChange,
         condition: Condition,
     ) -> Result<(bool, Option<Entry>), ChangeError> {
         if self.0.requires_seed {
@@ -328,10 +328,10 @@ impl NodeHandle {
             }
             if condition != Condition::Always {
                 let current = convert::entry(&driver.engine, &key);
-                if !condition.holds(current.as_ref()) {
+                if !condition.is_satisfied_by(current.as_ref()) {
                     return Err(ChangeError::PreconditionFailed {
                         key,
-                        current: current.map(plain).map(Box::new),
+                        current: current.map(to_entry_view).map(Box::new),
                     });
                 }
             }
@@ -349,7 +349,7 @@ impl NodeHandle {
 pub(crate) fn apply(
     driver: &mut StoreDriver,
     key: &Key,
-    change: Checked,
+    change: ValidatedChange,
     token: Option<Arc<str>>,
 ) -> Result<bool, ChangeError> {
     if !is_active_member(&driver.engine) {
@@ -358,7 +358,7 @@ pub(crate) fn apply(
     // Reserved keys hold revocations, which an operator needs most when a client has filled the store.
     if !key.as_str().starts_with(OWN_PREFIX) {
         let store = driver.engine.state();
-        driver.capacity.admit(store, || change.growth(store, key)).map_err(Exceeded::into_error)?;
+        driver.capacity.admit(store, || change.growth(store, key)).map_err(ExceededLimit::into_error)?;
     }
     let now = driver.now();
     let what = change.describe();
@@ -366,13 +366,13 @@ pub(crate) fn apply(
     if let Some(history) = attributed {
         history.set_token(token);
     }
-    let changed = change.make(&mut driver.engine, key, now);
+    let changed = change.apply_to(&mut driver.engine, key, now);
     if let Some(history) = attributed {
         history.set_token(None);
     }
     let changed = changed?;
     if changed {
-        note(driver, key, what);
+        trace_write(driver, key, what);
     }
     Ok(changed)
 }
@@ -386,7 +386,7 @@ impl Written {
 }
 
 impl Condition {
-    fn holds(&self, current: Option<&Entry>) -> bool {
+    fn is_satisfied_by(&self, current: Option<&Entry>) -> bool {
         match self {
             Self::Always => true,
             Self::Absent => current.is_none(),
@@ -398,7 +398,7 @@ impl Condition {
 }
 
 /// A change whose values and TTL have been validated.
-pub(crate) enum Checked {
+pub(crate) enum ValidatedChange {
     Set(Value, Option<rumormill_core::Duration>),
     Put(Value),
     PutAll(Vec<Value>),
@@ -408,7 +408,7 @@ pub(crate) enum Checked {
     Delete,
 }
 
-impl TryFrom<Change> for Checked {
+impl TryFrom<Change> for ValidatedChange {
     type Error = ChangeError;
 
     fn try_from(change: Change) -> Result<Self, ChangeError> {
@@ -424,7 +424,7 @@ impl TryFrom<Change> for Checked {
     }
 }
 
-impl Checked {
+impl ValidatedChange {
     pub(crate) fn set(value: Value, ttl: Option<Duration>) -> Result<Self, ChangeError> {
         match ttl {
             Some(ttl) if !(TTL_MIN..=TTL_MAX).contains(&ttl) => Err(ChangeError::Ttl),
@@ -475,7 +475,7 @@ impl Checked {
         }
     }
 
-    fn make(self, engine: &mut Engine<Store>, key: &Key, now: Instant) -> Result<bool, WriteError> {
+    fn apply_to(self, engine: &mut Engine<Store>, key: &Key, now: Instant) -> Result<bool, WriteError> {
         match self {
             Self::Set(value, ttl) => engine.set(key, value, ttl, now).map(|()| true),
             Self::Put(value) => engine.put(key, value, None, now).map(|()| true),
@@ -490,8 +490,8 @@ impl Checked {
 
 /// Returns `true` if the outcome of a write depends on the stored data. A condition would be tested against a
 /// missing value, and a removal affects only the writes that the node has already received.
-fn write_needs_gate(change: &Checked, condition: &Condition) -> bool {
-    *condition != Condition::Always || matches!(change, Checked::Delete | Checked::Remove(_))
+fn write_needs_gate(change: &ValidatedChange, condition: &Condition) -> bool {
+    *condition != Condition::Always || matches!(change, ValidatedChange::Delete | ValidatedChange::Remove(_))
 }
 
 pub(crate) fn micros(span: Duration) -> rumormill_core::Duration {
@@ -503,7 +503,7 @@ pub(crate) fn is_active_member(engine: &Engine<Store>) -> bool {
     !engine.is_stopped() && own.is_none_or(Status::is_active)
 }
 
-fn note(driver: &mut StoreDriver, key: &Key, what: String) {
+fn trace_write(driver: &mut StoreDriver, key: &Key, what: String) {
     let at = driver.engine.state().unix(driver.now());
     driver.listener.note(TraceEvent::Wrote { key: key.clone(), what }, at);
 }

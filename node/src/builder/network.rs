@@ -67,7 +67,7 @@ impl NodeBuilder {
             }
         };
         let mut listeners = [local].into_iter().chain(adapter);
-        let exposure = listeners.find_map(|local| others_reach(local, &self.origins, &self.hosts));
+        let exposure = listeners.find_map(|local| exposing_setting(local, &self.origins, &self.hosts));
         let protection = match (&self.keys, exposure) {
             (Some(_), _) => Protection::Key,
             (None, None) => Protection::Loopback,
@@ -82,7 +82,7 @@ impl NodeBuilder {
 }
 
 /// Describes the setting that makes the node reachable from other machines, if there is one.
-fn others_reach(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
+fn exposing_setting(local: SocketAddr, origins: &[String], hosts: &[String]) -> Option<String> {
     if !local.ip().to_canonical().is_loopback() {
         return Some(format!("listening on {local}"));
     }

@@ -4,7 +4,7 @@ use crate::checks::policy::CheckNetwork;
 use crate::net::discovery::Lookup;
 use crate::net::faults::Faults;
 use crate::observability::log::LogControl;
-use crate::runtime::disk::Pace;
+use crate::runtime::disk::CommitSchedule;
 use crate::trust::{CertificateFiles, Keys};
 use rumormill_core::config::{AckLimit, CrashDetection};
 use rumormill_core::{Tags, Tuning};
@@ -79,7 +79,7 @@ pub struct NodeBuilder {
     pub(super) check_networks: Vec<CheckNetwork>,
     pub(super) page: Option<PathBuf>,
     pub(super) data_dir: Option<PathBuf>,
-    pub(crate) pace: Pace,
+    pub(crate) commit_schedule: CommitSchedule,
     /// Replaces the system's name resolution in tests.
     pub(crate) look_up: Option<Lookup>,
     pub(super) store_bytes_max: Option<u64>,

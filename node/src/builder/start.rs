@@ -25,7 +25,7 @@ use crate::runtime::disk::CommitTask;
 use crate::runtime::driver::{Acceptor, Driver};
 use crate::runtime::store_driver::{StoreCaller, StoreDriver};
 use crate::services::{self, limits};
-use crate::trust::{Certificate, CertificateError, Proofs, recall_revoked};
+use crate::trust::{Certificate, CertificateError, Proofs, apply_stored_revocations};
 use prometheus::Registry;
 use rumormill_api::Protection;
 use rumormill_core::engine::OUTBOUND_PEERS_MAX;
@@ -80,7 +80,7 @@ impl NodeBuilder {
         let endpoint = self.bind_endpoint(network, adapter).await?;
         let clock = Clock::start();
         let look_up = self.look_up.unwrap_or(discovery::look_up);
-        let (seeds, seed_names) = discovery::begin(endpoint.join.clone(), look_up).await;
+        let (seeds, seed_names) = discovery::resolve_seeds(endpoint.join.clone(), look_up).await;
         if !self.outbound_only {
             check_reach(&endpoint.address, &seeds)?;
         }
@@ -103,14 +103,14 @@ impl NodeBuilder {
         let (certificate, tls) = certificate.unzip();
         if let Some(proofs) = &proofs {
             if let Some(tls) = tls {
-                proofs.exchange_tls(tls);
+                proofs.replace_tls(tls);
             }
-            recall_revoked(&storage.store, proofs);
+            apply_stored_revocations(&storage.store, proofs);
         }
 
         let prepared = self.prepare_driver(storage, seeds, &endpoint, proofs.clone(), clock)?;
-        let (serving, served) = watch::channel(());
-        let handle = self.spawn_driver(prepared, &endpoint, served);
+        let (serving, server_exit) = watch::channel(());
+        let handle = self.spawn_driver(prepared, &endpoint, server_exit);
         if !seed_names.is_empty() {
             tokio::spawn(discovery::follow(seed_names, look_up, handle.0.caller.clone()));
         }
@@ -197,12 +197,12 @@ impl NodeBuilder {
         Ok(engine)
     }
 
-    /// Spawns the driver and the tasks that serve it. The channel of `served` closes when the HTTP servers exit.
+    /// Spawns the driver and the tasks that serve it. The channel of `server_exit` closes when the HTTP servers exit.
     fn spawn_driver(
         &self,
         prepared: PreparedDriver,
         endpoint: &Endpoint,
-        served: watch::Receiver<()>,
+        server_exit: watch::Receiver<()>,
     ) -> NodeHandle {
         let PreparedDriver { mut driver, caller, acceptor, files } = prepared;
         let id = driver.engine.id().clone();
@@ -210,7 +210,7 @@ impl NodeBuilder {
         let mut commit_loop = None;
         let mut history_rewrites = None;
         if let Some(DataFiles { disk, instances, history_saver }) = files {
-            let (task, disk_watch) = CommitTask::new(id.clone(), disk, instances, self.pace);
+            let (task, disk_watch) = CommitTask::new(id.clone(), disk, instances, self.commit_schedule);
             driver.listener.disk = Some(disk_watch);
             history_rewrites = history_saver.as_ref().map(Saver::subscribe);
             commit_loop = Some(task.run(caller.clone(), history_saver));
@@ -227,9 +227,9 @@ impl NodeBuilder {
             unsent_responses: UnsentResponses::new(budget_bytes),
             acceptor,
             page: self.page.clone(),
-            ending: driver.ending.subscribe(),
+            exit_reason: driver.exit_reason.subscribe(),
             gate: driver.listener.gate.subscribe(),
-            served,
+            server_exit,
             disk: driver.listener.disk.clone(),
             history_rewrites,
             log: self.log.clone(),
@@ -299,12 +299,12 @@ fn after_outputs(driver: &mut StoreDriver) {
     if let Some(history) = &driver.history
         && history.maintain(&mut driver.engine)
     {
-        driver.perform();
+        driver.handle_outputs();
     }
     if driver.rollouts.needs_decision() {
         let now = driver.now();
         driver.rollouts.decide(&mut driver.engine, &driver.registry, driver.history.as_deref(), now);
-        driver.perform();
+        driver.handle_outputs();
     }
 }
 

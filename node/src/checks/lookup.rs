@@ -17,14 +17,14 @@ const LOOKUPS_MAX: usize = 128;
 /// Time limit for a lookup. With three unresponsive name servers, the C library takes 15 s.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(16);
 
-type Found = Result<Vec<IpAddr>, String>;
+type LookupResult = Result<Vec<IpAddr>, String>;
 
 static PERMITS: Semaphore = Semaphore::const_new(LOOKUPS_MAX);
 
 /// The lookups by name. A lookup's channel closes when it has finished.
-static RUNNING: Mutex<BTreeMap<String, watch::Receiver<Found>>> = Mutex::new(BTreeMap::new());
+static RUNNING: Mutex<BTreeMap<String, watch::Receiver<LookupResult>>> = Mutex::new(BTreeMap::new());
 
-pub(super) async fn resolve(host: &str) -> Found {
+pub(super) async fn resolve(host: &str) -> LookupResult {
     if let Ok(address) = host.parse() {
         return Ok(vec![address]);
     }
@@ -37,7 +37,7 @@ pub(super) async fn resolve(host: &str) -> Found {
     timeout(LOOKUP_TIMEOUT, lookup).await.map_err(|_| "the DNS lookup timed out")?
 }
 
-fn join_or_start(host: &str, permit: SemaphorePermit<'static>) -> watch::Receiver<Found> {
+fn join_or_start(host: &str, permit: SemaphorePermit<'static>) -> watch::Receiver<LookupResult> {
     let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
     running.retain(|_, lookup| lookup.has_changed().is_ok());
     if let Some(lookup) = running.get(host) {

@@ -151,7 +151,7 @@ pub struct Monitor {
     has_run: bool,
     schedule: Schedule,
     /// The outcome that was last reported.
-    reported: Option<Outcome>,
+    last_reported: Option<Outcome>,
     successes: u32,
     failures: u32,
     last_pass: Arc<LastPass>,
@@ -166,7 +166,7 @@ impl Monitor {
             ticks,
             has_run: false,
             schedule,
-            reported: None,
+            last_reported: None,
             successes: 0,
             failures: 0,
             last_pass: Arc::default(),
@@ -196,7 +196,7 @@ impl Monitor {
 
     /// Makes the next result count as a change, because the last report could not be published.
     pub fn forget_report(&mut self) {
-        self.reported = None;
+        self.last_reported = None;
     }
 
     /// Applies the thresholds to an outcome. Returns the result if it has changed.
@@ -208,7 +208,7 @@ impl Monitor {
             self.successes = self.successes.saturating_add(1);
             self.failures = 0;
         }
-        if let Some(reported) = &self.reported {
+        if let Some(reported) = &self.last_reported {
             outcome.health = match outcome.health {
                 Health::Down if self.failures >= self.schedule.failures_until_down => Health::Down,
                 Health::Down if self.failures >= self.schedule.failures_until_degraded => {
@@ -221,7 +221,7 @@ impl Monitor {
                 return None;
             }
         }
-        Some(self.reported.insert(outcome))
+        Some(self.last_reported.insert(outcome))
     }
 }
 

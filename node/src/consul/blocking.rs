@@ -60,7 +60,7 @@ struct Watcher {
 }
 
 /// Counts a request as blocked until it is dropped.
-struct Blocked<'a> {
+struct BlockedRequestGuard<'a> {
     gauge: &'a IntGauge,
     _permit: Permit,
 }
@@ -176,7 +176,7 @@ impl Blocking {
         Ok((watcher.clone(), watcher.latest.subscribe()))
     }
 
-    fn block(&self, reader: &Reader) -> Result<Blocked<'_>, Error> {
+    fn block(&self, reader: &Reader) -> Result<BlockedRequestGuard<'_>, Error> {
         let token = reader.credential().and_then(Credential::token_id);
         let permit = self.permits.acquire(token).ok_or_else(|| {
             let text = format!(
@@ -187,7 +187,7 @@ impl Blocking {
         })?;
         let gauge = &self.context.metrics.blocked;
         gauge.inc();
-        Ok(Blocked { gauge, _permit: permit })
+        Ok(BlockedRequestGuard { gauge, _permit: permit })
     }
 }
 
@@ -247,7 +247,7 @@ impl Watchers {
     }
 }
 
-impl Drop for Blocked<'_> {
+impl Drop for BlockedRequestGuard<'_> {
     fn drop(&mut self) {
         self.gauge.dec();
     }
@@ -291,7 +291,7 @@ mod tests {
             cluster: "test".to_owned(),
             datacenter: "dc1".to_owned(),
             allows_cas: false,
-            building: Arc::default(),
+            catalog_build_lock: Arc::default(),
             metrics: Metrics::register(&prometheus::Registry::new()),
         };
         let blocking = Blocking::new(Arc::new(context), 1);

@@ -1,7 +1,7 @@
 //! Reads the definition of a check. Input that the node cannot honour is rejected, so that it never counts as healthy.
 
 use super::error::Error;
-use super::fields::{Fields, note};
+use super::fields::{Fields, to_single_line};
 use super::objects::parse_status;
 use super::unsupported;
 use crate::checks::monitor::{Schedule, TIMES_MS};
@@ -67,8 +67,8 @@ pub(super) fn read(fields: &Fields, id: String, registrant: Registrant<'_>) -> R
     check_id(&id)?;
     Ok(Definition {
         id,
-        name: note(&fields.get::<String>("Name")?),
-        notes: note(&fields.get::<String>("Notes")?),
+        name: to_single_line(&fields.get::<String>("Name")?),
+        notes: to_single_line(&fields.get::<String>("Notes")?),
         kind: kind(fields, registrant)?,
         initial: fields.text("Status")?.as_deref().map(health).transpose()?,
         deregister_after_ms: millis(fields, "DeregisterCriticalServiceAfter")?,

@@ -20,7 +20,7 @@ pub(super) struct Context {
     pub(super) allows_cas: bool,
     pub(super) metrics: Metrics,
     /// Held while a response is built from a catalog, which takes several times the size of that response.
-    pub(super) building: Arc<Mutex<()>>,
+    pub(super) catalog_build_lock: Arc<Mutex<()>>,
 }
 
 impl Context {
@@ -31,7 +31,7 @@ impl Context {
         load: impl Future<Output = Result<Arc<Catalog>, Error>>,
         build: impl FnOnce(&Self, &Catalog) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let turn = self.building.clone().lock_owned().await;
+        let turn = self.catalog_build_lock.clone().lock_owned().await;
         let catalog = load.await?;
         if catalog.members.len() + catalog.instances.len() <= INLINE_ITEMS_MAX {
             return build(self, &catalog);

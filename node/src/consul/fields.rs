@@ -29,7 +29,7 @@ impl Fields {
         let names = object.keys().cloned().collect();
         let mut values = BTreeMap::new();
         for (name, value) in object.into_iter().filter(|(_, value)| !value.is_null()) {
-            let known = values.entry(fold(&name)).or_insert(Value::Null);
+            let known = values.entry(normalize_name(&name)).or_insert(Value::Null);
             if is_zero(known) {
                 *known = value;
             } else if *known != value && !is_zero(&value) {
@@ -41,11 +41,12 @@ impl Fields {
 
     /// Rejects the fields that are not in `known`. `place` describes the object.
     pub(super) fn check_names(&self, place: &str, known: &[&str]) -> Result<(), Error> {
-        let known: Vec<String> = known.iter().map(|name| fold(name)).collect();
-        match self.names.iter().find(|name| !known.contains(&fold(name))) {
-            Some(name) => {
-                Err(Error::invalid(format!("unknown field '{}' in {place}; check its spelling", note(name))))
-            }
+        let known: Vec<String> = known.iter().map(|name| normalize_name(name)).collect();
+        match self.names.iter().find(|name| !known.contains(&normalize_name(name))) {
+            Some(name) => Err(Error::invalid(format!(
+                "unknown field '{}' in {place}; check its spelling",
+                to_single_line(name)
+            ))),
             None => Ok(()),
         }
     }
@@ -57,7 +58,7 @@ impl Fields {
 
     /// Returns a field, or the default value of its type if it is absent.
     pub(super) fn get<T: DeserializeOwned + Default>(&self, name: &str) -> Result<T, Error> {
-        let Some(value) = self.values.get(&fold(name)) else { return Ok(T::default()) };
+        let Some(value) = self.values.get(&normalize_name(name)) else { return Ok(T::default()) };
         T::deserialize(value).map_err(|error| Error::invalid(format!("invalid field {name}: {error}")))
     }
 
@@ -68,7 +69,7 @@ impl Fields {
 
     /// Returns a duration that is given as a string or in nanoseconds, or `None` if it is absent or zero.
     pub(super) fn duration(&self, name: &str) -> Result<Option<Duration>, Error> {
-        let duration = match self.values.get(&fold(name)) {
+        let duration = match self.values.get(&normalize_name(name)) {
             Some(Value::String(text)) if text.is_empty() => Duration::ZERO,
             Some(Value::String(text)) => duration::parse(name, text)?,
             _ => Duration::from_nanos(self.get(name)?),
@@ -77,21 +78,21 @@ impl Fields {
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.values.contains_key(&fold(name))
+        self.values.contains_key(&normalize_name(name))
     }
 
     /// Returns `true` if a field contains anything but zero values, which Go clients send for unused fields.
     pub(super) fn is_set(&self, name: &str) -> bool {
-        self.values.get(&fold(name)).is_some_and(|value| !is_zero(value))
+        self.values.get(&normalize_name(name)).is_some_and(|value| !is_zero(value))
     }
 }
 
 /// Turns free text into one line that fits in an instance.
-pub(super) fn note(text: &str) -> String {
+pub(super) fn to_single_line(text: &str) -> String {
     text[..text.floor_char_boundary(NOTE_BYTES_MAX)].replace(char::is_control, " ")
 }
 
-fn fold(name: &str) -> String {
+fn normalize_name(name: &str) -> String {
     name.replace('_', "").to_ascii_lowercase()
 }
 

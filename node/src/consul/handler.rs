@@ -8,11 +8,11 @@ use super::params::Params;
 use super::query::Query;
 use super::route::Route;
 use super::{agent, keys, registration, unsupported};
-use crate::http::frontend::{Frontend, Reach};
+use crate::http::frontend::{AffectedKeys, Frontend};
 use crate::http::requester;
 use crate::observability::log::warn_once;
 use crate::read::{Reader, admit_response};
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Credential, while_valid};
 use axum::Json;
 use axum::body::Body;
@@ -66,9 +66,10 @@ impl Handler {
         let params = Params::parse(&head.uri)?;
         move_token(head, &params)?;
         let role = if head.method.is_safe() { Role::Read } else { Role::Write };
-        let need = route.as_ref().map_or(Need::Nothing, Route::need);
+        let need = route.as_ref().map_or(SyncRequirement::Nothing, Route::sync_requirement);
         // A request without an endpoint only receives the explanation.
-        let reach = route.as_ref().map_or(Reach::Filtered, |route| route.reach(&head.method, &params));
+        let reach =
+            route.as_ref().map_or(AffectedKeys::Filtered, |route| route.affected_keys(&head.method, &params));
         let permissions = self.frontend.admit(&context.node, head, role, reach, need).await?;
         let route = route?;
         if !route.methods().split(", ").any(|method| method == head.method) {
@@ -101,7 +102,7 @@ impl Handler {
             }
             Route::Leader => Json(agent::leader(node).unwrap_or_default()).into_response(),
             Route::Peers => Json(agent::leader(node).as_slice()).into_response(),
-            Route::Change(change) => {
+            Route::AgentWrite(change) => {
                 let body = receive(body, credential).await?;
                 registration::apply(node, change, &params, &body, requester(head)).await?.into_response()
             }

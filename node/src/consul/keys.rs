@@ -12,7 +12,7 @@ use crate::handle::NodeHandle;
 use crate::observability::events::Start;
 use crate::observability::subscription::Subscription;
 use crate::read::{Interrupted, Reader};
-use crate::write::{ChangeError, Checked, Condition};
+use crate::write::{ChangeError, Condition, ValidatedChange};
 use futures_util::{Stream, stream};
 use rumormill_core::store::{Key, Value};
 use serde_json::json;
@@ -108,7 +108,7 @@ pub(super) async fn put(
     let text = str::from_utf8(body).ok().and_then(|text| Value::text(text).ok());
     let value = text.map_or_else(|| Value::bytes(body), Ok).map_err(ChangeError::from)?;
     let Some(condition) = condition(node, &key, cas(params)?).await? else { return Ok(false) };
-    write(node, &key, Checked::Set(value, None), condition).await
+    write(node, &key, ValidatedChange::Set(value, None), condition).await
 }
 
 /// Deletes a key or a prefix through `node`. Returns `false` if the key exists and the `cas` condition is not met.
@@ -129,19 +129,24 @@ pub(super) async fn delete(
         let mut items = Listing::new(&reader, name.to_owned(), Form::Entries).items(&reader);
         while !items.is_done() {
             for item in items.next_page().await? {
-                write(node, &item.key, Checked::Delete, Condition::Always).await?;
+                write(node, &item.key, ValidatedChange::Delete, Condition::Always).await?;
             }
         }
         return Ok(true);
     }
     let key = key(name)?;
     match condition(node, &key, cas).await? {
-        Some(condition) => write(node, &key, Checked::Delete, condition).await,
+        Some(condition) => write(node, &key, ValidatedChange::Delete, condition).await,
         None => Ok(reader.entry::<Item>(&key).await?.is_none()),
     }
 }
 
-async fn write(node: &NodeHandle, key: &Key, change: Checked, condition: Condition) -> Result<bool, Error> {
+async fn write(
+    node: &NodeHandle,
+    key: &Key,
+    change: ValidatedChange,
+    condition: Condition,
+) -> Result<bool, Error> {
     match node.change_checked(key.as_str(), change, condition).await {
         Ok(_) => Ok(true),
         Err(ChangeError::PreconditionFailed { .. }) => Ok(false),

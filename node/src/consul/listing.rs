@@ -171,7 +171,7 @@ impl Encoder {
     /// Returns the element for an item, or `None` if it would repeat the previous name.
     fn element(&mut self, item: &Item) -> Option<serde_json::Value> {
         let Form::Names { separator } = &self.listing.form else { return Some(item.to_json()) };
-        let name = cut(item.key.as_str(), self.listing.prefix.len(), separator.as_deref());
+        let name = truncate_at_separator(item.key.as_str(), self.listing.prefix.len(), separator.as_deref());
         if name == self.last_name {
             return None;
         }
@@ -181,7 +181,7 @@ impl Encoder {
 }
 
 /// Cuts a name after the first separator that follows the prefix.
-fn cut<'a>(name: &'a str, prefix_len: usize, separator: Option<&str>) -> &'a str {
+fn truncate_at_separator<'a>(name: &'a str, prefix_len: usize, separator: Option<&str>) -> &'a str {
     let end = separator.and_then(|separator| Some(name[prefix_len..].find(separator)? + separator.len()));
     end.map_or(name, |end| &name[..prefix_len + end])
 }

@@ -137,7 +137,7 @@ impl ConsulServer {
         let Self { listener, local, datacenter, allows_cas, pauses } = self;
         let metrics = Metrics::register(&frontend.metrics);
         let context = Arc::new(Context {
-            building: Arc::default(),
+            catalog_build_lock: Arc::default(),
             node: node.clone(),
             cluster,
             datacenter,

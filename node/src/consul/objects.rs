@@ -65,15 +65,15 @@ impl<'a> Cluster<'a> {
 
     /// Returns the nodes that match `node-meta`, ordered by name.
     pub(super) fn nodes(&self) -> impl Iterator<Item = Node<'a>> {
-        self.catalog.members.iter().filter_map(|member| self.present(member))
+        self.catalog.members.iter().filter_map(|member| self.node_if_listed(member))
     }
 
     pub(super) fn node(&self, name: &str) -> Option<Node<'a>> {
         let at = self.catalog.members.binary_search_by(|member| member.id.as_str().cmp(name)).ok()?;
-        self.present(&self.catalog.members[at])
+        self.node_if_listed(&self.catalog.members[at])
     }
 
-    fn present(&self, member: &'a MemberView) -> Option<Node<'a>> {
+    fn node_if_listed(&self, member: &'a MemberView) -> Option<Node<'a>> {
         let matches = self.filter.node_meta.iter().all(|(name, value)| member.tags.get(name) == Some(value));
         if !matches || member.status == Status::Left {
             return None;

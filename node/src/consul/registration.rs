@@ -1,9 +1,9 @@
 //! The endpoints under `/v1/agent` that change this node's instances and checks.
 
 use super::error::Error;
-use super::fields::{Fields, note};
+use super::fields::{Fields, to_single_line};
 use super::params::Params;
-use super::route::Change;
+use super::route::AgentWrite;
 use super::{check_body, service_body};
 use crate::checks::policy::Requester;
 use crate::handle::NodeHandle;
@@ -16,36 +16,36 @@ use rumormill_core::{Instant, InvalidMetadata};
 
 pub(super) async fn apply(
     node: &NodeHandle,
-    change: Change,
+    change: AgentWrite,
     params: &Params,
     body: &[u8],
     requester: Requester,
 ) -> Result<(), Error> {
     let registrant = Registrant { policy: &node.0.check_policy, requester };
     match change {
-        Change::Register => register(node, &Fields::parse(body)?, params, registrant).await?,
-        Change::Deregister(id) => {
+        AgentWrite::Register => register(node, &Fields::parse(body)?, params, registrant).await?,
+        AgentWrite::Deregister(id) => {
             node.check_unreserved(&id)?;
             node.deregister(&id).await?;
         }
-        Change::RegisterCheck => register_check(node, &Fields::parse(body)?, registrant).await?,
-        Change::DeregisterCheck(id) => deregister_check(node, id).await?,
-        Change::Maintenance(id) => {
+        AgentWrite::RegisterCheck => register_check(node, &Fields::parse(body)?, registrant).await?,
+        AgentWrite::DeregisterCheck(id) => deregister_check(node, id).await?,
+        AgentWrite::Maintenance(id) => {
             let reason = maintenance_reason(params)?;
             node.check_unreserved(&id)?;
             node.set_maintenance(&id, reason.as_deref()).await?;
         }
-        Change::NodeMaintenance => {
+        AgentWrite::NodeMaintenance => {
             let reason = maintenance_reason(params)?;
             commit(node, |registry, _| registry.set_node_maintenance(reason)).await?;
         }
-        Change::Heartbeat(id, health) => {
-            node.heartbeat(id, health, note(params.get("note").unwrap_or_default())).await?
+        AgentWrite::Heartbeat(id, health) => {
+            node.heartbeat(id, health, to_single_line(params.get("note").unwrap_or_default())).await?
         }
-        Change::Update(id) => {
+        AgentWrite::Update(id) => {
             let fields = Fields::parse(body)?;
             let health = check_body::health(&fields.get::<String>("Status")?)?;
-            node.heartbeat(id, health, note(&fields.get::<String>("Output")?)).await?;
+            node.heartbeat(id, health, to_single_line(&fields.get::<String>("Output")?)).await?;
         }
     }
     Ok(())
@@ -110,7 +110,7 @@ fn maintenance_reason(params: &Params) -> Result<Option<String>, Error> {
         return Ok(None);
     }
     let reason = params.get("reason").unwrap_or("No reason was given");
-    Ok(Some(note(reason)))
+    Ok(Some(to_single_line(reason)))
 }
 
 /// Applies a change to the registry, and waits until it is on disk.

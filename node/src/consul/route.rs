@@ -3,8 +3,8 @@
 use super::error::Error;
 use super::params::Params;
 use super::{keys, unsupported};
-use crate::http::frontend::Reach;
-use crate::runtime::gate::Need;
+use crate::http::frontend::AffectedKeys;
+use crate::runtime::gate::SyncRequirement;
 use axum::http::Method;
 use percent_encoding::percent_decode_str;
 use rumormill_core::Health;
@@ -17,12 +17,12 @@ pub(super) enum Route {
     Agent(AgentView),
     Leader,
     Peers,
-    Change(Change),
+    AgentWrite(AgentWrite),
 }
 
 /// An endpoint under `/v1/agent` that changes an instance or a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum AgentWrite {
     Register,
     Deregister(String),
     RegisterCheck,
@@ -61,10 +61,10 @@ pub(super) enum AgentView {
     HealthByName(String),
 }
 
-type Named = fn(String) -> Route;
+type RouteConstructor = fn(String) -> Route;
 
 /// The endpoints whose path ends with a name or ID. The first matching prefix applies.
-const NAMED: &[(&str, Named)] = &[
+const NAMED: &[(&str, RouteConstructor)] = &[
     ("catalog/node/", |name| Route::Cluster(View::Node(name))),
     ("catalog/node-services/", |name| Route::Cluster(View::NodeServices(name))),
     ("catalog/service/", |name| Route::Cluster(View::Service(name))),
@@ -72,15 +72,15 @@ const NAMED: &[(&str, Named)] = &[
     ("health/checks/", |name| Route::Cluster(View::ServiceChecks(name))),
     ("health/node/", |name| Route::Cluster(View::NodeChecks(name))),
     ("health/state/", |state| Route::Cluster(View::State(state))),
-    ("agent/check/pass/", |id| Route::Change(Change::Heartbeat(id, Health::Up))),
-    ("agent/check/warn/", |id| Route::Change(Change::Heartbeat(id, Health::Degraded))),
-    ("agent/check/fail/", |id| Route::Change(Change::Heartbeat(id, Health::Down))),
-    ("agent/check/update/", |id| Route::Change(Change::Update(id))),
-    ("agent/check/deregister/", |id| Route::Change(Change::DeregisterCheck(id))),
+    ("agent/check/pass/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Up))),
+    ("agent/check/warn/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Degraded))),
+    ("agent/check/fail/", |id| Route::AgentWrite(AgentWrite::Heartbeat(id, Health::Down))),
+    ("agent/check/update/", |id| Route::AgentWrite(AgentWrite::Update(id))),
+    ("agent/check/deregister/", |id| Route::AgentWrite(AgentWrite::DeregisterCheck(id))),
     ("agent/health/service/id/", |id| Route::Agent(AgentView::HealthById(id))),
     ("agent/health/service/name/", |name| Route::Agent(AgentView::HealthByName(name))),
-    ("agent/service/deregister/", |id| Route::Change(Change::Deregister(id))),
-    ("agent/service/maintenance/", |id| Route::Change(Change::Maintenance(id))),
+    ("agent/service/deregister/", |id| Route::AgentWrite(AgentWrite::Deregister(id))),
+    ("agent/service/maintenance/", |id| Route::AgentWrite(AgentWrite::Maintenance(id))),
     ("agent/service/", |id| Route::Agent(AgentView::Service(id))),
 ];
 
@@ -97,9 +97,9 @@ impl Route {
             "agent/members" => Self::Agent(AgentView::Members),
             "agent/services" => Self::Agent(AgentView::Services),
             "agent/checks" => Self::Agent(AgentView::Checks),
-            "agent/service/register" => Self::Change(Change::Register),
-            "agent/check/register" => Self::Change(Change::RegisterCheck),
-            "agent/maintenance" => Self::Change(Change::NodeMaintenance),
+            "agent/service/register" => Self::AgentWrite(AgentWrite::Register),
+            "agent/check/register" => Self::AgentWrite(AgentWrite::RegisterCheck),
+            "agent/maintenance" => Self::AgentWrite(AgentWrite::NodeMaintenance),
             "status/leader" => Self::Leader,
             "status/peers" => Self::Peers,
             _ if let Some(key) = endpoint.strip_prefix("kv/") => {
@@ -121,28 +121,28 @@ impl Route {
         match self {
             Self::Key(_) => "GET, PUT, DELETE",
             Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => "GET",
-            Self::Change(_) => "PUT",
+            Self::AgentWrite(_) => "PUT",
         }
     }
 
     /// Returns the keys that a request to the endpoint can read or affect.
-    pub(super) fn reach(&self, method: &Method, params: &Params) -> Reach<'_> {
+    pub(super) fn affected_keys(&self, method: &Method, params: &Params) -> AffectedKeys<'_> {
         match self {
-            Self::Key(_) if method == Method::GET && keys::is_listing(params) => Reach::Filtered,
+            Self::Key(_) if method == Method::GET && keys::is_listing(params) => AffectedKeys::Filtered,
             // As in Consul, a recursive delete requires access to the whole prefix.
-            Self::Key(name) => Reach::Key(name),
-            Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => Reach::Filtered,
-            Self::Change(_) => Reach::Unlimited,
+            Self::Key(name) => AffectedKeys::Key(name),
+            Self::Cluster(_) | Self::Agent(_) | Self::Leader | Self::Peers => AffectedKeys::Filtered,
+            Self::AgentWrite(_) => AffectedKeys::Unlimited,
         }
     }
 
     /// Returns what the endpoint requires of the first sync.
-    pub(super) fn need(&self) -> Need {
+    pub(super) fn sync_requirement(&self) -> SyncRequirement {
         match self {
             // An incomplete list would make a proxy drop its routes.
-            Self::Key(_) | Self::Cluster(_) => Need::Ready,
-            Self::Leader | Self::Peers => Need::Nothing,
-            Self::Agent(_) | Self::Change(_) => Need::Revocations,
+            Self::Key(_) | Self::Cluster(_) => SyncRequirement::Ready,
+            Self::Leader | Self::Peers => SyncRequirement::Nothing,
+            Self::Agent(_) | Self::AgentWrite(_) => SyncRequirement::Revocations,
         }
     }
 }

@@ -36,12 +36,12 @@ pub(super) struct Source<'a> {
 /// Returns the response to a query. Returns `None` if the message is not a query, so that two servers cannot
 /// respond to each other in a loop.
 pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -> Option<Vec<u8>> {
-    let asked = Header::from_bytes(bytes)
+    let request_metadata = Header::from_bytes(bytes)
         .ok()
         .filter(|header| header.metadata.message_type == MessageType::Query)?
         .metadata;
-    let mut response = Message::response(asked.id, asked.op_code);
-    response.metadata = Metadata::response_from_request(&asked);
+    let mut response = Message::response(request_metadata.id, request_metadata.op_code);
+    response.metadata = Metadata::response_from_request(&request_metadata);
     let Ok(request) = Message::from_vec(bytes) else {
         response.metadata.response_code = ResponseCode::FormErr;
         // A response without an OPT record would mean that EDNS is unsupported (RFC 6891, section 7).
@@ -61,7 +61,7 @@ pub(super) fn respond(bytes: &[u8], transport: Transport, source: &Source<'_>) -
     response.queries.extend(request.queries.first().cloned());
     response.metadata.response_code = match &request.queries[..] {
         _ if request.version() > 0 => ResponseCode::BADVERS,
-        _ if asked.op_code != OpCode::Query => ResponseCode::NotImp,
+        _ if request_metadata.op_code != OpCode::Query => ResponseCode::NotImp,
         [query]
             if is_served(query)
                 && let Some(zone) = source.zone_of(&query.name) =>

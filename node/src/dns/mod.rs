@@ -129,7 +129,7 @@ impl DnsServer {
 pub(crate) async fn status(node: &NodeHandle) -> Result<Option<DnsView>, Stopped> {
     let Some(listen) = node.0.dns.get() else { return Ok(None) };
     let zone = Zone::new(Domain::default(), DEFAULT_DATACENTER, &*node.catalog().await?);
-    Ok(Some(DnsView { listen: listen.to_string(), left_out: zone.left_out.into_iter().collect() }))
+    Ok(Some(DnsView { listen: listen.to_string(), left_out: zone.unrepresentable.into_iter().collect() }))
 }
 
 struct Responder {
@@ -201,13 +201,15 @@ async fn serve_tcp(listener: &TcpListener, responder: &Arc<Responder>) {
         }
         let responder = responder.clone();
         open.push_back(tasks.spawn(async move {
-            while let Ok(Some(())) = timeout(EXCHANGE_TIMEOUT, exchange(&mut stream, &responder)).await {}
+            while let Ok(Some(())) = timeout(EXCHANGE_TIMEOUT, serve_tcp_query(&mut stream, &responder)).await
+            {
+            }
         }));
     }
 }
 
 /// Handles one length-prefixed query (RFC 1035, section 4.2.2). Returns `None` to close the connection.
-async fn exchange(stream: &mut TcpStream, responder: &Responder) -> Option<()> {
+async fn serve_tcp_query(stream: &mut TcpStream, responder: &Responder) -> Option<()> {
     let mut query = vec![0; stream.read_u16().await.ok()?.into()];
     stream.read_exact(&mut query).await.ok()?;
     let response = responder.respond(&query, Transport::Tcp).await?;

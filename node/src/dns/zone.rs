@@ -20,7 +20,7 @@ pub(super) struct Zone {
     /// The eligible instances of each service, by its name in lower case.
     services: HashMap<String, Vec<Endpoint>>,
     /// Descriptions of the nodes, services and addresses that DNS cannot represent.
-    pub(super) left_out: BTreeSet<String>,
+    pub(super) unrepresentable: BTreeSet<String>,
 }
 
 /// The records of an instance, and the attributes by which a query selects it.
@@ -34,13 +34,13 @@ struct Endpoint {
 
 impl Zone {
     pub(super) fn new(domain: Domain, datacenter: &str, catalog: &Catalog) -> Self {
-        let catalog = &*before_leaving(catalog);
+        let catalog = &*catalog_before_leaving(catalog);
         let mut zone = Self {
             domain,
             datacenter: datacenter.to_ascii_lowercase(),
             hosts: HashMap::new(),
             services: HashMap::new(),
-            left_out: BTreeSet::new(),
+            unrepresentable: BTreeSet::new(),
         };
         for member in &catalog.members {
             zone.add_node(member);
@@ -138,17 +138,18 @@ impl Zone {
         let Some(address) = member.address.as_deref().and_then(|url| Address::new(url).ok()) else { return };
         match self.node_name(&member.id).zip(host(address.host())) {
             Some((name, host)) => self.add_host(name, member.status.is_active().then_some(host)),
-            None => drop(self.left_out.insert(format!("node '{}'", member.id))),
+            None => drop(self.unrepresentable.insert(format!("node '{}'", member.id))),
         }
     }
 
     fn add_instance(&mut self, instance: &InstanceView, catalog: &Catalog) {
         if !is_label(&instance.name) {
-            self.left_out.insert(format!("service '{}'", instance.name));
+            self.unrepresentable.insert(format!("service '{}'", instance.name));
             return;
         }
         let Some(usable) = usable_instance(instance) else {
-            self.left_out.insert(format!("the address of service '{}' on '{}'", instance.id, instance.node));
+            self.unrepresentable
+                .insert(format!("the address of service '{}' on '{}'", instance.id, instance.node));
             return;
         };
         let endpoint = if is_eligible(instance, catalog) { self.endpoint(&usable) } else { None };
@@ -204,7 +205,7 @@ impl Zone {
 
 /// Returns the catalog as if this node were not leaving. Its own clients then get the same answers until it exits,
 /// instead of caching that its instances do not exist.
-fn before_leaving(catalog: &Catalog) -> Cow<'_, Catalog> {
+fn catalog_before_leaving(catalog: &Catalog) -> Cow<'_, Catalog> {
     let mut catalog = Cow::Borrowed(catalog);
     if let Some(at) = catalog.members.iter().position(|member| member.is_self && !member.status.is_active()) {
         let Catalog { members, instances, .. } = catalog.to_mut();

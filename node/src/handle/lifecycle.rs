@@ -1,6 +1,6 @@
 //! Waits for a node's readiness, and drains, flushes and stops the node.
 
-use super::node_handle::{JOIN_PAUSE, NodeHandle};
+use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::runtime::disk::FlushError;
 use crate::runtime::driver::ExitReason;
 use crate::runtime::stopped::Stopped;
@@ -23,7 +23,7 @@ impl NodeHandle {
         // Polling from the start would let a thousand waiting nodes starve the seed that they are waiting for.
         self.gate_opened().await?;
         while self.call(StoreDriver::check_ready).await?.is_err() {
-            sleep(JOIN_PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -36,7 +36,7 @@ impl NodeHandle {
     pub async fn synced(&self) -> Result<(), Stopped> {
         self.gate_opened().await?;
         while self.call(|driver| driver.engine.sync_status().state).await? != SyncState::Synced {
-            sleep(JOIN_PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -54,7 +54,7 @@ impl NodeHandle {
         });
         accept.await.inspect(|was_incomplete| {
             if *was_incomplete {
-                tracing::warn!(node = %self.id(), "an operator accepted the loss of the missing data");
+                tracing::warn!(target: "rumormill_node::handle", node = %self.id(), "an operator accepted the loss of the missing data");
             }
         })
     }
@@ -114,7 +114,7 @@ impl NodeHandle {
     /// Waits until the node leaves the cluster, loses a name conflict, is shut down or fails, and returns the
     /// reason.
     pub async fn left(&self) -> ExitReason {
-        let mut ending = self.0.ending.clone();
+        let mut ending = self.0.exit_reason.clone();
         let ended = ending.wait_for(Option::is_some).await;
         // An orderly exit always sets a reason, so a missing one means a failure.
         ended.ok().and_then(|ended| ended.clone()).unwrap_or(ExitReason::Failed)
@@ -131,7 +131,7 @@ impl NodeHandle {
         self.0.caller.stop();
         self.0.caller.ended().await;
         // The sender never sends. It is dropped when the server exits.
-        let _ = self.0.served.clone().changed().await;
+        let _ = self.0.server_exit.clone().changed().await;
         if let Some(disk) = &self.0.disk {
             disk.closed().await;
         }

@@ -1,6 +1,6 @@
 //! Joins a cluster, and lists and removes its members.
 
-use super::node_handle::{JOIN_PAUSE, NodeHandle};
+use super::node_handle::{NodeHandle, POLL_INTERVAL};
 use crate::net::address::{InvalidAddress, OutOfReach, check_reach, join_address};
 use crate::net::discovery;
 use crate::runtime::convert;
@@ -69,7 +69,7 @@ impl NodeHandle {
     /// this node, or if this node has stopped.
     pub async fn join(&self, url: &str) -> Result<Option<NodeId>, JoinError> {
         let address = join_address(url)?;
-        let all = match discovery::name(&address) {
+        let seeds = match discovery::name(&address) {
             Some(name) => {
                 let found = discovery::look_up(name.clone()).await;
                 found.map_err(|why| JoinError::NoSuchHost { host: name.host, why })?
@@ -77,24 +77,24 @@ impl NodeHandle {
             None => vec![address],
         };
         if !self.call(|driver| driver.engine.is_outbound_only()).await? {
-            check_reach(&self.0.address, &all)?;
+            check_reach(&self.0.address, &seeds)?;
         }
-        let asked = all.clone();
+        let addresses = seeds.clone();
         self.call(move |driver| {
             let now = driver.now();
-            for address in asked {
+            for address in addresses {
                 driver.engine.join(address, now);
             }
         })
         .await?;
         let found = async {
             loop {
-                let asked = all.clone();
+                let addresses = seeds.clone();
                 let found = self.call(move |driver| {
-                    asked.iter().find_map(|address| driver.engine.found_at(address)).cloned()
+                    addresses.iter().find_map(|address| driver.engine.found_at(address)).cloned()
                 });
                 match found.await {
-                    Ok(None) => sleep(JOIN_PAUSE).await,
+                    Ok(None) => sleep(POLL_INTERVAL).await,
                     Ok(Some(found)) if found == *self.id() => return Err(JoinError::Myself),
                     found => return Ok(found?),
                 }

@@ -1,7 +1,7 @@
 //! The state that all clones of a handle share, and the calls to the driver task.
 
 use crate::checks::policy::CheckPolicy;
-use crate::history::saver::Rewritten;
+use crate::history::saver::RewriteResult;
 use crate::observability::log::LogControl;
 use crate::runtime::budget::{Budget, UnsentResponses};
 use crate::runtime::disk::{DiskWatch, FlushError};
@@ -15,10 +15,10 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
 /// Maximum number of entries read in one call to the driver, which keeps each call to roughly a millisecond.
-pub(crate) const SLICE: usize = 250;
+pub(crate) const ENTRIES_PER_CALL: usize = 250;
 
 /// Polling interval while waiting for a join or for readiness.
-pub(super) const JOIN_PAUSE: Duration = Duration::from_millis(20);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A handle to a running node.
 ///
@@ -41,13 +41,13 @@ pub(crate) struct Inner {
     pub(crate) acceptor: crate::runtime::driver::Acceptor,
     /// The directory of the dashboard's files, or `None` for the embedded dashboard.
     pub(crate) page: Option<std::path::PathBuf>,
-    pub(crate) ending: watch::Receiver<Option<ExitReason>>,
+    pub(crate) exit_reason: watch::Receiver<Option<ExitReason>>,
     /// `true` once the node has been ready.
     pub(crate) gate: watch::Receiver<bool>,
-    pub(crate) served: watch::Receiver<()>,
+    pub(crate) server_exit: watch::Receiver<()>,
     pub(crate) disk: Option<DiskWatch>,
     /// `None` if the node has no history file.
-    pub(crate) history_rewrites: Option<watch::Receiver<Rewritten>>,
+    pub(crate) history_rewrites: Option<watch::Receiver<RewriteResult>>,
     pub(crate) log: Option<Arc<dyn LogControl>>,
     /// IDs of the service instances that the HTTP API must not change.
     pub(crate) reserved: watch::Sender<Vec<String>>,

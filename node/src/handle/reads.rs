@@ -1,7 +1,7 @@
 //! Reads a node's status, trace and individual keys.
 
 use super::node_handle::NodeHandle;
-use crate::runtime::convert::{self, Entry, plain};
+use crate::runtime::convert::{self, Entry, to_entry_view};
 use crate::runtime::stopped::Stopped;
 use crate::runtime::store_driver::{extended_status, status};
 use rumormill_api::{EntryView, ExtendedStatus, StatusView};
@@ -73,7 +73,7 @@ impl NodeHandle {
     /// # Errors
     /// Fails if the node has stopped.
     pub async fn entry(&self, key: &str) -> Result<Option<EntryView>, Stopped> {
-        Ok(self.entry_view(key).await?.map(plain))
+        Ok(self.entry_view(key).await?.map(to_entry_view))
     }
 
     /// Returns the entry for a key in the form that the HTTP API sends.

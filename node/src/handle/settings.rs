@@ -1,6 +1,8 @@
 //! Reads and changes the settings of a running node.
 
 use super::node_handle::NodeHandle;
+#[cfg(doc)]
+use crate::observability::log::LogControl;
 use crate::runtime::stopped::Stopped;
 use rumormill_core::{ConfigError, Tuning};
 
@@ -20,7 +22,7 @@ pub enum TuneError {
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
-    /// The node was started without a [`LogControl`](crate::builder::LogControl), so its log filter cannot change.
+    /// The node was started without a [`LogControl`], so its log filter cannot change.
     #[error("the log filter of this process cannot be changed at run time")]
     Fixed,
     /// The filter is invalid. The message describes the expected syntax.
@@ -53,7 +55,7 @@ impl NodeHandle {
             .await??)
     }
 
-    /// Returns the current log filter, or `None` if the node was started without a [`LogControl`](crate::builder::LogControl).
+    /// Returns the current log filter, or `None` if the node was started without a [`LogControl`].
     pub fn log_filter(&self) -> Option<String> {
         self.0.log.as_ref().map(|log| log.filter())
     }
@@ -61,7 +63,7 @@ impl NodeHandle {
     /// Changes the log filter of the whole process.
     ///
     /// # Errors
-    /// Fails if the node was started without a [`LogControl`](crate::builder::LogControl), if the filter is invalid, or if the node has
+    /// Fails if the node was started without a [`LogControl`], if the filter is invalid, or if the node has
     /// stopped.
     pub async fn set_log_filter(&self, filter: &str) -> Result<(), LogError> {
         let log = self.0.log.as_ref().ok_or(LogError::Fixed)?;

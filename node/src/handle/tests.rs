@@ -28,13 +28,13 @@ async fn fill(node: &NodeHandle, count: usize, ttl: Option<rumormill_core::Durat
 #[tokio::test]
 async fn listing_many_keys_does_not_block_other_calls() {
     let node = start().await;
-    fill(&node, 3 * SLICE, None).await;
+    fill(&node, 3 * ENTRIES_PER_CALL, None).await;
     let list = pin!(node.keys(""));
     let status = pin!(node.status());
     let Either::Right((status, list)) = select(list, status).await else {
         panic!("the status call waited for the whole listing");
     };
-    let all = 3 * SLICE;
+    let all = 3 * ENTRIES_PER_CALL;
     assert_eq!(status.map(|status| status.store.keys as usize), Ok(all));
     assert_eq!(list.await.map(|entries| entries.len()), Ok(all));
 }

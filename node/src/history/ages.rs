@@ -50,7 +50,7 @@ impl Ages {
     }
 
     /// Returns the earliest time at which a write can have been made. `stamp` is the time that its timestamp shows.
-    pub(super) fn made(&self, writer: u64, sequence: u32, stamp: Option<Instant>) -> Instant {
+    pub(super) fn earliest_write_time(&self, writer: u64, sequence: u32, stamp: Option<Instant>) -> Instant {
         let (Some(bound), later) = self.lookup(writer, sequence) else {
             return stamp.unwrap_or(Instant::ZERO);
         };
@@ -120,7 +120,7 @@ mod tests {
         }
         assert_eq!(ages.iter().count(), SAMPLES_MAX);
         for sequence in 1..=WRITES {
-            let made = ages.made(7, sequence, None);
+            let made = ages.earliest_write_time(7, sequence, None);
             assert!(made <= time(sequence), "{sequence}");
             assert!(time(sequence).since(made) <= time(WRITES).since(time(sequence)) / 5, "{sequence}");
         }

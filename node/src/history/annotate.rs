@@ -2,7 +2,9 @@
 
 use super::ages::Sample;
 use super::list::RECENT_MAX;
-use super::notes::{AgeNote, BackdatedNote, DeleteNote, Encoded, NOTES_BYTES_MAX, WriteNote, WriterAges};
+use super::notes::{
+    AgeNote, BackdatedNote, DeleteNote, EncodedNotes, NOTES_BYTES_MAX, WriteNote, WriterAges,
+};
 use super::state::State;
 use super::version::{Content, Previous};
 use rumormill_core::store::{KeyRange, SentDelta};
@@ -12,7 +14,7 @@ use std::sync::Arc;
 
 /// Returns the notes to send with `delta`.
 pub(super) fn notes(state: &State, delta: &SentDelta<'_>, now: Instant) -> Vec<u8> {
-    let mut builder = Builder { state, delta, now, encoded: Encoded::default() };
+    let mut builder = Builder { state, delta, now, encoded: EncodedNotes::default() };
     let mut tombstones = HashSet::new();
     for (key, id, is_delete) in delta.writes() {
         if is_delete {
@@ -40,7 +42,7 @@ struct Builder<'a> {
     state: &'a State,
     delta: &'a SentDelta<'a>,
     now: Instant,
-    encoded: Encoded,
+    encoded: EncodedNotes,
 }
 
 impl Builder<'_> {

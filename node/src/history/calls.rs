@@ -3,13 +3,13 @@
 use super::error::HistoryError;
 use super::plan::{Plan, Step};
 use super::prefix_plan::PrefixPlanner;
-use super::purge_plan::{PurgePlanner, Purged};
+use super::purge_plan::{PurgeCounts, PurgePlanner};
 use super::state::State;
 use super::timeline;
-use crate::handle::{NodeHandle, SLICE, Stopped};
+use crate::handle::{ENTRIES_PER_CALL, NodeHandle, Stopped};
 use crate::prefix::Prefix;
 use crate::runtime::disk::FlushError;
-use crate::write::{self, ChangeError, Checked, OWN_PREFIX};
+use crate::write::{self, ChangeError, OWN_PREFIX, ValidatedChange};
 use rumormill_api::history::{
     ChangeList, KeyHistory, KeyRollback, PrefixPurgeView, PrefixRollback, PurgeView, RollbackView,
 };
@@ -120,7 +120,7 @@ impl NodeHandle {
         Ok(view)
     }
 
-    async fn purge(&self, mut planner: PurgePlanner) -> Result<Purged, HistoryError> {
+    async fn purge(&self, mut planner: PurgePlanner) -> Result<PurgeCounts, HistoryError> {
         self.pass_gate().await?;
         let mut has_more = true;
         while has_more {
@@ -189,7 +189,7 @@ impl NodeHandle {
         let task = tokio::spawn(async move {
             let total = plan.steps.len();
             let mut written = 0;
-            for steps in plan.steps.chunks(SLICE) {
+            for steps in plan.steps.chunks(ENTRIES_PER_CALL) {
                 let (count, outcome) = node.write_steps(steps.to_vec()).await;
                 written += count;
                 outcome.map_err(|source| match written {
@@ -209,8 +209,8 @@ impl NodeHandle {
             let mut count = 0;
             for Step { key, value, .. } in steps {
                 let change = match value {
-                    Some(value) => Checked::Set(value, None),
-                    None => Checked::Delete,
+                    Some(value) => ValidatedChange::Set(value, None),
+                    None => ValidatedChange::Delete,
                 };
                 if let Err(error) = write::apply(driver, &key, change, token.clone()) {
                     return (count, Err(error));

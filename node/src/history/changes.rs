@@ -83,21 +83,22 @@ impl<'a> KeyRecorder<'a> {
     }
 
     fn records(&mut self, change: &RegisterChange<'_>) -> Vec<Record> {
-        let ended: Vec<Version> = change.removed().filter_map(|write| self.ended(change, &write)).collect();
-        let undo = undo(change);
+        let ended: Vec<Version> =
+            change.removed().filter_map(|write| self.removed_version(change, &write)).collect();
+        let undo = undo_for(change);
         // The tombstone that discards a purged value is a part of the purge, and not a version.
         let is_discard = undo == Undo::Unchanged
             && !ended.is_empty()
             && ended.iter().all(|version| version.is_purged(self.until_us));
         let mut added = Vec::new();
         for write in change.added().filter(|write| write.value.is_some() || !is_discard) {
-            added.extend(self.started(change, &write));
+            added.extend(self.added_version(change, &write));
         }
         if self.replaced_us.is_some() && change.after.is_none() && change.added().next().is_none() {
             added.push(self.inferred_delete(change));
         }
         if added.is_empty() && undo != Undo::Unchanged && !self.state.is_copying() {
-            added.push(self.anonymous(0, Content::Marker));
+            added.push(self.anonymous_version(0, Content::Marker));
         }
         let winner = added.iter().position(|version| Some(version.id) == change.after);
         if let Some(Version { arrival: Some(arrival), .. }) = added.get_mut(winner.unwrap_or(0)) {
@@ -119,7 +120,7 @@ impl<'a> KeyRecorder<'a> {
     }
 
     /// Returns the new state of a write that the store has removed, if the history needs it.
-    fn ended(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Version> {
+    fn removed_version(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Version> {
         let is_lost = change.before.is_some_and(|winner| winner != write.id);
         let list = self.state.table.get(self.key);
         if !is_plain(write) {
@@ -149,8 +150,8 @@ impl<'a> KeyRecorder<'a> {
     }
 
     /// Returns the version of a new write, if the history needs it.
-    fn started(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Version> {
-        let note = self.note(change, write);
+    fn added_version(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Version> {
+        let note = self.origin_note(change, write);
         if !self.is_needed(change, write, note.as_ref()) {
             return None;
         }
@@ -171,15 +172,15 @@ impl<'a> KeyRecorder<'a> {
             is_backdated: written_us.is_some(),
             ..Version::new(write, author)
         };
-        Some(self.arrived(version, written_us.unwrap_or(stamp_us), known_purge_us))
+        Some(self.with_arrival_times(version, written_us.unwrap_or(stamp_us), known_purge_us))
     }
 
     /// Returns what is known about the origin of a new write, or `None` if the sender attached no note.
-    fn note(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Note> {
+    fn origin_note(&mut self, change: &RegisterChange<'_>, write: &RegisterWrite<'_>) -> Option<Note> {
         if change.source != ChangeSource::Local {
             return self.state.received.take(write.id);
         }
-        let token = self.state.token.as_ref().unwrap_or(&self.state.received.unnamed).clone();
+        let token = self.state.token.as_ref().unwrap_or(&self.state.received.empty_token_name).clone();
         let written_us = if write.stamp_us < self.now_us { Some(self.now_us) } else { None };
         Some(Note {
             token: Some(token),
@@ -260,8 +261,8 @@ impl<'a> KeyRecorder<'a> {
             let is_direct = matches!(delete.note.previous, Previous::Id(id) if is_removed(change, id));
             return self.noted_delete(delete, !is_direct);
         }
-        let version = self.anonymous(!change.before.unwrap_or_default(), Content::Delete);
-        self.arrived(version, self.now_us, Some(self.until_us))
+        let version = self.anonymous_version(!change.before.unwrap_or_default(), Content::Delete);
+        self.with_arrival_times(version, self.now_us, Some(self.until_us))
     }
 
     fn noted_delete(&mut self, delete: Delete, has_gap: bool) -> Version {
@@ -272,24 +273,29 @@ impl<'a> KeyRecorder<'a> {
             previous: note.previous,
             ended: self.now,
             has_gap,
-            ..Version::bare(id, author, at_us, Content::Delete)
+            ..Version::without_value(id, author, at_us, Content::Delete)
         };
-        self.arrived(version, at_us, note.known_purge_us)
+        self.with_arrival_times(version, at_us, note.known_purge_us)
     }
 
     /// Returns a version that has no known writer and no value.
-    fn anonymous(&mut self, id: u64, content: Content) -> Version {
+    fn anonymous_version(&mut self, id: u64, content: Content) -> Version {
         let author = self.state.table.intern(Author::default());
         Version {
             ended: self.now,
             arrival: Some(Arrival { at: self.now, undo: Undo::Unchanged }),
             known_purge_us: self.until_us,
-            ..Version::bare(id, author, self.now_us, content)
+            ..Version::without_value(id, author, self.now_us, content)
         }
     }
 
     /// Sets the times of a version that has arrived now, and whose write has the timestamp `stamp_us`.
-    fn arrived(&self, mut version: Version, stamp_us: u64, known_purge_us: Option<u64>) -> Version {
+    fn with_arrival_times(
+        &self,
+        mut version: Version,
+        stamp_us: u64,
+        known_purge_us: Option<u64>,
+    ) -> Version {
         // A write is listed after the writes that it replaces, whatever the clocks of their nodes say.
         version.at_us = self.replaced_us.map_or(stamp_us, |at_us| stamp_us.max(at_us.saturating_add(1)));
         version.arrival = Some(Arrival { at: self.now, undo: Undo::Unchanged });
@@ -308,7 +314,7 @@ fn is_removed(change: &RegisterChange<'_>, id: u64) -> bool {
 }
 
 /// Returns what reads returned before the change.
-fn undo(change: &RegisterChange<'_>) -> Undo {
+fn undo_for(change: &RegisterChange<'_>) -> Undo {
     let before = if change.had_ttl { None } else { change.before };
     let after = if change.has_ttl { None } else { change.after };
     match before {

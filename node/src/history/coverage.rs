@@ -41,7 +41,7 @@ impl Period {
 
 /// The reason that a wall-clock time has no history time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Uncovered {
+pub(super) enum CoverageError {
     /// The time precedes all recorded periods.
     TooOld,
     /// The node was not running or not yet synced, or its clock skipped the time.
@@ -179,18 +179,18 @@ impl Coverage {
     }
 
     /// Returns the history time at which the wall clock showed `wall_us`, or will show it.
-    pub(super) fn resolve(&self, wall_us: u64) -> Result<Instant, Uncovered> {
+    pub(super) fn resolve(&self, wall_us: u64) -> Result<Instant, CoverageError> {
         let mut matches = self.periods().filter(|period| period.contains(period.time(wall_us)));
         let is_future = self.current.time(wall_us) > self.now();
         let period = match (matches.next(), matches.next()) {
-            (Some(_), Some(_)) => return Err(Uncovered::Ambiguous),
+            (Some(_), Some(_)) => return Err(CoverageError::Ambiguous),
             (Some(period), None) => Some(period),
             (None, _) => is_future.then_some(&self.current),
         };
         match period {
             Some(period) if period.is_recorded => Ok(period.time(wall_us)),
-            _ if wall_us < self.since_us() => Err(Uncovered::TooOld),
-            _ => Err(Uncovered::Unrecorded),
+            _ if wall_us < self.since_us() => Err(CoverageError::TooOld),
+            _ => Err(CoverageError::Unrecorded),
         }
     }
 

@@ -62,7 +62,7 @@ impl Journal {
     }
 
     /// Takes the records up to `checkpoint`. `is_last` lifts the limits on the frequency of saves.
-    pub(super) fn cut(&mut self, checkpoint: Checkpoint, is_last: bool) -> Batch {
+    pub(super) fn take_batch(&mut self, checkpoint: Checkpoint, is_last: bool) -> Batch {
         let is_recent = self.last_checkpoint.is_some_and(|last| {
             last.store_hash == checkpoint.store_hash && checkpoint.at < last.at + CHECKPOINT_INTERVAL
         });

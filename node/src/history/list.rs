@@ -1,6 +1,6 @@
 //! The undo log of one key: its versions in the order in which this node recorded them.
 
-use super::version::{Content, Undo, Version, allocated};
+use super::version::{Content, Undo, Version, allocation_size};
 use rumormill_core::Instant;
 use rumormill_core::store::Key;
 use serde::{Deserialize, Serialize};
@@ -184,8 +184,8 @@ impl List {
     }
 
     fn bytes_with(&self, len: usize, value_bytes: usize) -> usize {
-        let key_bytes = allocated(16 + self.key.as_str().len());
-        LIST_BYTES + key_bytes + allocated(len * size_of::<Version>()) + value_bytes
+        let key_bytes = allocation_size(16 + self.key.as_str().len());
+        LIST_BYTES + key_bytes + allocation_size(len * size_of::<Version>()) + value_bytes
     }
 
     /// Returns `true` if the list contains no information.

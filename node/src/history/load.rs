@@ -186,7 +186,7 @@ fn reconcile(state: &mut State, store: &Store, wall_us: u64) {
         }
         if last.content == Content::Value {
             let at_us = wall_us.max(last.at_us.saturating_add(1));
-            let delete = Version::bare(!last.id, unknown.clone(), at_us, Content::Delete);
+            let delete = Version::without_value(!last.id, unknown.clone(), at_us, Content::Delete);
             list.push(Version { ended: now, known_purge_us: last.known_purge_us, ..delete }, None);
         }
         list.mark_gap();

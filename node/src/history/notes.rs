@@ -22,7 +22,7 @@ const UNAPPLIED_MAX: usize = 1_024;
 
 /// The wire format. It is an extensible record, so new fields go at the end.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Encoded {
+pub(super) struct EncodedNotes {
     /// The token names that the notes refer to.
     pub(super) names: Vec<Arc<str>>,
     pub(super) writes: Vec<WriteNote>,
@@ -38,7 +38,7 @@ pub(super) struct Encoded {
     pub(super) backdated: Vec<BackdatedNote>,
 }
 
-impl Encoded {
+impl EncodedNotes {
     /// Decodes notes. Invalid notes count as absent.
     pub(super) fn decode(bytes: &[u8]) -> Self {
         if bytes.is_empty() || bytes.len() > NOTES_BYTES_MAX {
@@ -108,7 +108,7 @@ pub(super) struct Delete {
 
 /// The notes that this node has received.
 #[derive(Debug, Default)]
-pub(super) struct Received {
+pub(super) struct ReceivedNotes {
     /// The notes on the delta that is being merged, by write ID.
     writes: BTreeMap<u64, Note>,
     /// The notes on recent writes that were not applied on arrival.
@@ -118,17 +118,17 @@ pub(super) struct Received {
     pub(super) since_us: Option<u64>,
     /// Whether the sender attaches the ages that it knows.
     pub(super) has_ages: bool,
-    pub(super) unnamed: Arc<str>,
+    pub(super) empty_token_name: Arc<str>,
 }
 
-impl Received {
+impl ReceivedNotes {
     /// Replaces the notes on the previous delta.
-    pub(super) fn replace(&mut self, encoded: Encoded) {
+    pub(super) fn replace(&mut self, encoded: EncodedNotes) {
         self.keep_unapplied();
         let note = |write: &WriteNote, known_purge_us: Option<u64>| {
             let token = match write.token {
                 0 => None,
-                1 => Some(self.unnamed.clone()),
+                1 => Some(self.empty_token_name.clone()),
                 index => encoded.names.get(index as usize - 2).filter(|name| is_valid_name(name)).cloned(),
             };
             Note { token, previous: write.previous, known_purge_us, written_us: None }

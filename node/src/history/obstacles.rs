@@ -1,6 +1,6 @@
 //! The ranges of time to which a prefix cannot be rolled back, and the nearest times to which it can.
 
-use super::coverage::{Coverage, Uncovered};
+use super::coverage::{Coverage, CoverageError};
 use super::error::{HistoryError, UsableTimes};
 use rumormill_core::{Instant, NodeId};
 use std::ops::Range;
@@ -49,11 +49,11 @@ impl Obstacles {
         }
         let usable = self.usable_times(coverage, to_us);
         Err(match (resolved, cause) {
-            (Err(Uncovered::TooOld), _) => {
+            (Err(CoverageError::TooOld), _) => {
                 HistoryError::TooOld { since_us: usable.later_us.unwrap_or(coverage.since_us()), usable }
             }
-            (Err(Uncovered::Ambiguous), _) => HistoryError::AmbiguousTime { usable },
-            (Err(Uncovered::Unrecorded), _) | (Ok(_), None) => HistoryError::Unrecorded { usable },
+            (Err(CoverageError::Ambiguous), _) => HistoryError::AmbiguousTime { usable },
+            (Err(CoverageError::Unrecorded), _) | (Ok(_), None) => HistoryError::Unrecorded { usable },
             (Ok(_), Some(Cause::Evicted(key))) => HistoryError::Gap { key, usable },
             (Ok(_), Some(Cause::Behind(writer))) => HistoryError::Behind { writer, usable },
         })

@@ -15,7 +15,7 @@ use rumormill_core::{Instant, Store};
 use std::collections::BTreeSet;
 
 /// Maximum number of keys from each of the store and the history's indexes that one call to the driver examines.
-const SLICE: usize = 1_000;
+const ENTRIES_PER_CALL: usize = 1_000;
 
 /// The planning of a prefix rollback, which proceeds in slices of keys.
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl PrefixPlanner {
             self.slice(state.table.keys_from(start).cloned()),
             self.slice(state.table.presence.keys_from(start)),
         ];
-        let last = slices.iter().filter_map(|keys| keys.get(SLICE - 1)).min().cloned();
+        let last = slices.iter().filter_map(|keys| keys.get(ENTRIES_PER_CALL - 1)).min().cloned();
         let keys: BTreeSet<Key> = slices.into_iter().flatten().collect();
         for key in keys.iter().take_while(|key| last.as_ref().is_none_or(|last| *key <= last)) {
             if !key.as_str().starts_with(RESERVED_PREFIX) {
@@ -66,7 +66,7 @@ impl PrefixPlanner {
 
     fn slice(&self, keys: impl Iterator<Item = Key>) -> Vec<Key> {
         let keys = keys.take_while(|key| key.as_str().starts_with(&self.prefix));
-        keys.filter(|key| Some(key) != self.last_key.as_ref()).take(SLICE).collect()
+        keys.filter(|key| Some(key) != self.last_key.as_ref()).take(ENTRIES_PER_CALL).collect()
     }
 
     /// Returns the plan, unless the node does not know the state at the target time.
@@ -85,11 +85,11 @@ impl PrefixPlanner {
     }
 
     fn add(&mut self, state: &State, store: &Store, key: &Key) {
-        let mut current = Current::Absent;
+        let mut current = CurrentRegister::Absent;
         for reading in store.get(key) {
             current = match reading {
-                Reading::Register { expires: None, .. } => Current::Value,
-                Reading::Register { .. } => Current::Ttl,
+                Reading::Register { expires: None, .. } => CurrentRegister::Value,
+                Reading::Register { .. } => CurrentRegister::Ttl,
                 other => return self.plan.skip(key, unrecorded_reason(other.kind())),
             };
         }
@@ -104,9 +104,11 @@ impl PrefixPlanner {
         let change = list.and_then(|list| Some((list, list.first_change_after(target)?)));
         match change {
             Some((list, (position, Undo::Value(id)))) => self.restore_value(state, store, list, position, id),
-            None if current == Current::Value => {}
+            None if current == CurrentRegister::Value => {}
             _ => match state.table.presence.ended_after(key.as_str(), target) {
-                _ if current == Current::Ttl => self.plan.skip(key, unrecorded_reason(Kind::Register)),
+                _ if current == CurrentRegister::Ttl => {
+                    self.plan.skip(key, unrecorded_reason(Kind::Register))
+                }
                 Some(kind) => self.plan.skip(key, unrecorded_reason(kind)),
                 None => {
                     let delete = change.and_then(|(list, (position, _))| delete_before(list, position));
@@ -136,7 +138,7 @@ impl PrefixPlanner {
     }
 
     /// Adds the times for which `list` does not show the state of its key. They do not depend on the target.
-    fn add_obstacles(&mut self, state: &State, list: &List, current: Current) {
+    fn add_obstacles(&mut self, state: &State, list: &List, current: CurrentRegister) {
         let key = &list.key;
         // For earlier times, the key is skipped.
         let start = list.removed.purged_until;
@@ -146,7 +148,7 @@ impl PrefixPlanner {
         let mut last_change = start;
         for version in list.versions() {
             let Some(arrival) = version.arrival else { continue };
-            if arrival.undo == Undo::Absent && current == Current::Value {
+            if arrival.undo == Undo::Absent && current == CurrentRegister::Value {
                 // The key may have had a value without a history, in which case it must not be deleted.
                 self.obstacles.add(last_change..arrival.at.min(presence_evicted_until), evicted);
             }
@@ -159,7 +161,7 @@ impl PrefixPlanner {
 
 /// The register that a key has now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Current {
+enum CurrentRegister {
     Absent,
     Value,
     Ttl,

@@ -53,14 +53,14 @@ impl Subject {
 
 /// A summary of some marks.
 #[derive(Debug, Clone, Copy, Default)]
-struct Combined {
+struct MarkSummary {
     /// The latest of their times, in microseconds since the Unix epoch.
     latest_us: u64,
     /// Number of marks in the store. Concurrent purges of one subject leave several.
     count: u64,
 }
 
-impl Combined {
+impl MarkSummary {
     fn merge(self, other: Self) -> Self {
         Self { latest_us: self.latest_us.max(other.latest_us), count: self.count + other.count }
     }
@@ -74,11 +74,11 @@ impl Combined {
 /// The marks in a store.
 #[derive(Debug, Default)]
 pub(super) struct Marks {
-    keys: HashMap<KeyHash, Combined>,
-    prefixes: HashMap<String, Combined>,
+    keys: HashMap<KeyHash, MarkSummary>,
+    prefixes: HashMap<String, MarkSummary>,
     /// The lengths of the keys of `prefixes`.
     prefix_lengths: BTreeSet<usize>,
-    all: Combined,
+    all: MarkSummary,
 }
 
 impl Marks {
@@ -98,7 +98,7 @@ impl Marks {
     /// Adds a write to `key` if it is a mark, and returns its subject.
     pub(super) fn add(&mut self, key: &str, write: &RegisterWrite<'_>) -> Option<Subject> {
         let (subject, latest_us) = parse(key, write)?;
-        let mark = Combined { latest_us, count: 1 };
+        let mark = MarkSummary { latest_us, count: 1 };
         self.update(&subject, |combined| *combined = combined.merge(mark));
         Some(subject)
     }
@@ -110,7 +110,7 @@ impl Marks {
         }
     }
 
-    fn update(&mut self, subject: &Subject, change: impl Fn(&mut Combined)) {
+    fn update(&mut self, subject: &Subject, change: impl Fn(&mut MarkSummary)) {
         change(&mut self.all);
         match subject {
             Subject::Key(hash) => change(self.keys.entry(*hash).or_default()),
@@ -128,7 +128,7 @@ impl Marks {
         }
         let prefixes = self.prefix_lengths.iter().filter_map(|len| self.prefixes.get(key.get(..*len)?));
         let marks = prefixes.chain(self.keys.get(&KeyHash::of(key)));
-        marks.copied().fold(Combined::default(), Combined::merge).until_us()
+        marks.copied().fold(MarkSummary::default(), MarkSummary::merge).until_us()
     }
 
     /// Returns an upper bound on [`until_us`](Self::until_us) for all keys.

@@ -9,18 +9,18 @@ use rumormill_core::store::{Key, RESERVED_PREFIX, Value, WriteError};
 use rumormill_core::{Engine, Instant, Store, rollout};
 
 /// Maximum number of keys that one call to the driver examines.
-const SLICE: usize = 1_000;
+const ENTRIES_PER_CALL: usize = 1_000;
 
 /// The values of one key that have lost a conflict.
 #[derive(Debug)]
-struct Losers {
+struct LosingValues {
     key: Key,
     ids: Vec<u64>,
 }
 
 /// The effect of a purge on this node.
 #[derive(Debug)]
-pub(super) struct Purged {
+pub(super) struct PurgeCounts {
     /// Number of removed versions.
     pub(super) versions: u64,
     /// Number of keys that still have a value.
@@ -41,7 +41,7 @@ pub(super) struct PurgePlanner {
     latest_us: u64,
     /// Number of examined keys that have a value.
     values: u64,
-    losers: Vec<Losers>,
+    losers: Vec<LosingValues>,
 }
 
 impl PurgePlanner {
@@ -62,8 +62,9 @@ impl PurgePlanner {
     pub(super) fn advance(&mut self, store: &Store) -> bool {
         let start = self.last_key.as_ref().map_or(self.name.as_str(), Key::as_str);
         let keys = store.iter_from(start).map(|entry| entry.key).take_while(|key| self.includes(key));
-        let mut keys: Vec<Key> = keys.filter(|key| Some(key) != self.last_key.as_ref()).take(SLICE).collect();
-        self.last_key = keys.get(SLICE - 1).cloned();
+        let mut keys: Vec<Key> =
+            keys.filter(|key| Some(key) != self.last_key.as_ref()).take(ENTRIES_PER_CALL).collect();
+        self.last_key = keys.get(ENTRIES_PER_CALL - 1).cloned();
         keys.dedup();
         for key in keys.into_iter().filter(|key| !key.as_str().starts_with(RESERVED_PREFIX)) {
             self.values += 1;
@@ -72,7 +73,7 @@ impl PurgePlanner {
             let losers = writes.iter().filter(|write| write.value.is_some() && Some(write.id) != winner);
             let ids: Vec<u64> = losers.map(|write| write.id).collect();
             if !ids.is_empty() {
-                self.losers.push(Losers { key, ids });
+                self.losers.push(LosingValues { key, ids });
             }
         }
         self.last_key.is_some()
@@ -84,7 +85,7 @@ impl PurgePlanner {
         engine: &mut Engine<Store>,
         history: Option<&History>,
         now: Instant,
-    ) -> Result<Purged, WriteError> {
+    ) -> Result<PurgeCounts, WriteError> {
         let purged_versions = || history.map_or(0, |history| history.lock().purged_versions);
         let purged_before = purged_versions();
         let store = engine.state();
@@ -100,7 +101,7 @@ impl PurgePlanner {
             }
         }
         let removals = history.map_or(0, |history| history.lock().journal.removals);
-        Ok(Purged { versions: purged_versions() - purged_before, values: self.values, removals })
+        Ok(PurgeCounts { versions: purged_versions() - purged_before, values: self.values, removals })
     }
 
     /// Returns the key and the value of the mark. `state` is `None` if the history is disabled.

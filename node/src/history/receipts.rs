@@ -3,7 +3,7 @@
 use super::ages::Sample;
 use super::coverage::after;
 use super::lag::{IN_TRANSIT_MAX, Lag};
-use super::notes::Encoded;
+use super::notes::EncodedNotes;
 use super::record::Record;
 use super::state::State;
 use rumormill_core::hash::chain;
@@ -12,7 +12,7 @@ use rumormill_core::{Duration, Instant};
 
 /// Records the notes on a delta that the store is about to merge.
 pub(super) fn on_notes(state: &mut State, bytes: &[u8], now: Instant) {
-    let notes = Encoded::decode(bytes);
+    let notes = EncodedNotes::decode(bytes);
     // A stalled connection delays the notes too. It cannot be distinguished from a sender whose clock is behind.
     let sent = state.coverage.time_of_reading(notes.sent_us).min(now);
     for writer in &notes.ages {
@@ -42,7 +42,7 @@ pub(super) fn on_receipt(state: &mut State, receipt: &Receipt<'_>) {
     if !state.received.has_ages && (stamp.is_some() || source == ChangeSource::Rumor) {
         add_sample(state, writer_hash, Sample { sequence, at: stamp.unwrap_or(now) });
     }
-    let since = after(state.table.ages.made(writer_hash, sequence, stamp) + IN_TRANSIT_MAX);
+    let since = after(state.table.ages.earliest_write_time(writer_hash, sequence, stamp) + IN_TRANSIT_MAX);
     let key = receipt.key.unwrap_or_default();
     if since >= now || key.starts_with(RESERVED_PREFIX) || state.is_copying() {
         return;

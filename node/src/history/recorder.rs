@@ -106,8 +106,8 @@ impl History {
     }
 
     /// Takes the records to save with the store's next commit. `is_last` is set for the commit of a shutdown.
-    pub(crate) fn cut(&self, is_last: bool) -> Batch {
-        self.current().cut(is_last)
+    pub(crate) fn take_batch(&self, is_last: bool) -> Batch {
+        self.current().take_batch(is_last)
     }
 }
 

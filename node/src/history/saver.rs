@@ -15,7 +15,7 @@ use tracing::{info, warn};
 
 /// The result of the last rewrite.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Rewritten {
+pub(crate) struct RewriteResult {
     /// Number of purges and expiries that the rewrite included.
     pub(super) removals: u64,
     /// The reason that the removed values may still be on disk.
@@ -29,7 +29,7 @@ pub(crate) struct Saver {
     directory: Arc<PathBuf>,
     bytes_max: usize,
     files: Arc<Mutex<Files>>,
-    rewritten: watch::Sender<Rewritten>,
+    rewritten: watch::Sender<RewriteResult>,
 }
 
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ struct Files {
     /// The file, if it contains all batches so far.
     current: Option<HistoryFile>,
     /// The frames since the snapshot that is being written, unless some were dropped.
-    carried: Option<Vec<u8>>,
+    frames_during_rewrite: Option<Vec<u8>>,
     is_failing: bool,
 }
 
@@ -62,7 +62,7 @@ impl Saver {
     }
 
     /// Returns a receiver that closes when the last handle is dropped.
-    pub(crate) fn subscribe(&self) -> watch::Receiver<Rewritten> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<RewriteResult> {
         self.rewritten.subscribe()
     }
 
@@ -78,13 +78,13 @@ impl Saver {
             self.report_capacity(&files);
             return None;
         };
-        files.carried = Some(Vec::new());
+        files.frames_during_rewrite = Some(Vec::new());
         Some(Rewrite { saver: self.clone(), checkpoint: batch.checkpoint, removals })
     }
 
     /// Saves all records and waits until they are on disk. Neither the driver nor a rewrite may be running.
     pub(crate) fn save(&self) {
-        if let Some(rewrite) = self.append(self.history.cut(true)) {
+        if let Some(rewrite) = self.append(self.history.take_batch(true)) {
             rewrite.run();
         }
         let mut files = self.files();
@@ -97,12 +97,14 @@ impl Saver {
     fn append_frames(&self, files: &mut Files, frames: Option<Vec<u8>>) {
         let Some(frames) = frames else {
             files.current = None;
-            files.carried = None;
+            files.frames_during_rewrite = None;
             return;
         };
-        files.carried.take_if(|carried| carried.len() + frames.len() > self.bytes_max / 4);
-        if let Some(carried) = &mut files.carried {
-            carried.extend_from_slice(&frames);
+        files
+            .frames_during_rewrite
+            .take_if(|frames_during_rewrite| frames_during_rewrite.len() + frames.len() > self.bytes_max / 4);
+        if let Some(frames_during_rewrite) = &mut files.frames_during_rewrite {
+            frames_during_rewrite.extend_from_slice(&frames);
         }
         files.current.take_if(|file| file.size + frames.len() > self.bytes_max);
         if let Some(Err(error)) = files.current.as_mut().map(|file| file.append(&frames)) {
@@ -119,7 +121,7 @@ impl Saver {
                 let free = self.bytes_max.saturating_sub(file.size);
                 journal.is_nearly_full = free < (file.size - file.snapshot_size) / 4;
             }
-            None if files.carried.is_none() => journal.stop(),
+            None if files.frames_during_rewrite.is_none() => journal.stop(),
             None => {}
         }
     }
@@ -149,20 +151,20 @@ impl Rewrite {
         let outcome = self.install(created).and_then(|()| rumormill_disk::sync_directory(&saver.directory));
         saver.history.lock().journal.is_rewriting = false;
         let failure = outcome.err().map(|error| error.to_string());
-        saver.rewritten.send_replace(Rewritten { removals: self.removals, failure });
+        saver.rewritten.send_replace(RewriteResult { removals: self.removals, failure });
     }
 
     /// Fails if the old file is still in place.
     fn install(&self, created: io::Result<HistoryFile>) -> io::Result<()> {
         let saver = &self.saver;
         let mut files = saver.files();
-        let carried = files.carried.take();
+        let frames_during_rewrite = files.frames_during_rewrite.take();
         let installed = created.and_then(|mut file| {
-            let carried =
-                carried.filter(|frames| frames.is_empty() || file.size + frames.len() <= saver.bytes_max);
-            file.append(carried.as_deref().unwrap_or_default())?;
+            let frames_during_rewrite = frames_during_rewrite
+                .filter(|frames| frames.is_empty() || file.size + frames.len() <= saver.bytes_max);
+            file.append(frames_during_rewrite.as_deref().unwrap_or_default())?;
             file.install(&saver.directory)?;
-            Ok(carried.is_some().then_some(file))
+            Ok(frames_during_rewrite.is_some().then_some(file))
         });
         match installed {
             Ok(file) => {

@@ -11,7 +11,7 @@ use super::record::Record;
 const PART_BYTES: usize = 128 << 10;
 
 #[derive(Debug)]
-pub(super) struct Snapshot {
+pub(super) struct TableDump {
     pub(super) number: u64,
     /// The records that have been encoded since the last part.
     pub(super) frame: Frame,
@@ -19,7 +19,7 @@ pub(super) struct Snapshot {
     pub(super) next_key: Option<String>,
 }
 
-impl Snapshot {
+impl TableDump {
     /// Encodes `list` if that has not happened yet. Must be called before the list changes.
     pub(super) fn preserve(&mut self, list: &mut List) {
         if list.snapshot == self.number {

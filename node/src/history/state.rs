@@ -4,7 +4,7 @@ use super::coverage::Coverage;
 use super::eviction;
 use super::frame::{Checkpoint, Frame};
 use super::journal::{Batch, Journal};
-use super::notes::Received;
+use super::notes::ReceivedNotes;
 use super::presence::Event;
 use super::purge::{Marks, Subject, unrecorded_mark_us};
 use super::record::Record;
@@ -33,7 +33,7 @@ pub(super) struct State {
     pub(super) coverage: Coverage,
     pub(super) marks: Marks,
     pub(super) journal: Journal,
-    pub(super) received: Received,
+    pub(super) received: ReceivedNotes,
     /// The token name for local writes.
     pub(super) token: Option<Arc<str>>,
     /// The XOR of the IDs of the store's register values without a TTL, and of the [`presence_hash`] of every other
@@ -61,7 +61,7 @@ impl State {
             coverage: Coverage::new(wall_us),
             marks: Marks::default(),
             journal: Journal::default(),
-            received: Received::default(),
+            received: ReceivedNotes::default(),
             token: None,
             store_hash: 0,
             conflicts: BTreeSet::new(),
@@ -183,12 +183,12 @@ impl State {
     }
 
     /// Takes the records that belong to the store's current state.
-    pub(super) fn cut(&mut self, is_last: bool) -> Batch {
+    pub(super) fn take_batch(&mut self, is_last: bool) -> Batch {
         if std::mem::take(&mut self.is_coverage_unsaved) {
             self.journal.push("", &Record::Coverage(self.coverage.clone()), usize::MAX);
         }
         let checkpoint = Checkpoint { at: self.coverage.now(), store_hash: self.store_hash };
-        let batch = self.journal.cut(checkpoint, is_last);
+        let batch = self.journal.take_batch(checkpoint, is_last);
         if batch.snapshot_removals.is_some() {
             let mut frame = Frame::default();
             frame.push("", &Record::Coverage(self.coverage.clone()));

@@ -6,7 +6,7 @@ use super::lag::Lags;
 use super::list::List;
 use super::presence::Presence;
 use super::record::Record;
-use super::snapshot::Snapshot;
+use super::snapshot::TableDump;
 use super::summary::Summary;
 use super::version::Author;
 use hashbrown::hash_table::{Entry, HashTable};
@@ -83,7 +83,7 @@ pub(super) struct Table {
     /// The size above which a list evicts its oldest version for each new one.
     pub(super) list_bytes_max: Option<usize>,
     /// The snapshot that is being written to the file.
-    snapshot: Option<Snapshot>,
+    snapshot: Option<TableDump>,
     /// Number of snapshots that have been started.
     snapshots: u64,
 }
@@ -193,7 +193,7 @@ impl Table {
             frame.push("", &Record::Lag(lag.clone()));
         }
         self.snapshots += 1;
-        self.snapshot = Some(Snapshot { number: self.snapshots, frame, next_key: Some(String::new()) });
+        self.snapshot = Some(TableDump { number: self.snapshots, frame, next_key: Some(String::new()) });
     }
 
     /// Returns the next encoded records of the snapshot, or `None` at its end.
@@ -220,7 +220,7 @@ impl Table {
 /// Changes a list after the snapshot has preserved it, and updates the total `size`.
 fn change_list(
     list: &mut List,
-    snapshot: Option<&mut Snapshot>,
+    snapshot: Option<&mut TableDump>,
     size: &mut Size,
     change: impl FnOnce(&mut List),
 ) {

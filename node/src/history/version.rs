@@ -96,11 +96,11 @@ impl Version {
             Some(_) if write.expires => Content::Ttl,
             Some(_) => Content::Value,
         };
-        Self { sequence: write.sequence, ..Self::bare(write.id, author, write.stamp_us, content) }
+        Self { sequence: write.sequence, ..Self::without_value(write.id, author, write.stamp_us, content) }
     }
 
     /// Returns a version without a sequence number, a value or a known predecessor.
-    pub(super) fn bare(id: u64, author: Arc<Author>, at_us: u64, content: Content) -> Self {
+    pub(super) fn without_value(id: u64, author: Arc<Author>, at_us: u64, content: Content) -> Self {
         Self {
             id,
             author,
@@ -142,7 +142,7 @@ impl Version {
 
     /// Returns the memory that the version's value occupies.
     pub(super) fn value_bytes(&self) -> usize {
-        self.value.as_ref().map_or(0, |value| allocated(16 + value.len()))
+        self.value.as_ref().map_or(0, |value| allocation_size(16 + value.len()))
     }
 
     pub(super) fn view(&self, key: &str, is_current: bool, local_us: Option<u64>) -> VersionView {
@@ -177,6 +177,6 @@ pub(super) fn format_id(id: u64) -> String {
 }
 
 /// Rounds the size of an allocation up to one of four size classes per power of two, as allocators do.
-pub(super) fn allocated(size: usize) -> usize {
+pub(super) fn allocation_size(size: usize) -> usize {
     size.next_multiple_of((size.next_power_of_two() / 8).max(16))
 }

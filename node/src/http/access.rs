@@ -32,7 +32,7 @@ pub(crate) struct Access {
     names: BTreeSet<Host>,
     /// The subset of `names` that comes from the `hosts` setting.
     hosts: BTreeSet<Host>,
-    logged: Arc<Mutex<BTreeSet<Refusal>>>,
+    logged_refusals: Arc<Mutex<BTreeSet<Refusal>>>,
 }
 
 /// The kind of client that sent an admitted request.
@@ -55,7 +55,7 @@ impl Access {
         let names = own.chain(origins.iter().cloned()).map(|origin| origin.host);
         let hosts: BTreeSet<Host> = hosts.into_iter().map(|HostName(host)| host).collect();
         let names = names.chain(hosts.iter().cloned()).collect();
-        Self { origins, names, hosts, logged: Arc::default() }
+        Self { origins, names, hosts, logged_refusals: Arc::default() }
     }
 
     /// Classifies the client of a request. `nodes` returns the members' addresses and is called only if they
@@ -84,10 +84,10 @@ impl Access {
         }
         let origin = sent.to_str().ok().and_then(|origin| origin.parse::<Origin>().ok());
         let origin = origin.ok_or(Refusal::NoOrigin)?;
-        if host.is_some_and(|host| self.is_own(&origin, &host)) {
+        if host.is_some_and(|host| self.is_own_origin(&origin, &host)) {
             return Ok(ClientKind::Own);
         }
-        let is_known = self.origins.contains(&origin) || is_node(&origin, nodes).await;
+        let is_known = self.origins.contains(&origin) || is_member_dashboard(&origin, nodes).await;
         if is_known { Ok(ClientKind::Page(sent.clone())) } else { Err(Refusal::Origin(origin)) }
     }
 
@@ -105,7 +105,7 @@ impl Access {
             (None, None) if request.version < Version::HTTP_11 => return Ok(None),
             (None, None) => return Err(Refusal::Host),
         };
-        let (host, port) = Host::with_port(text).ok_or(Refusal::Host)?;
+        let (host, port) = Host::parse_with_port(text).ok_or(Refusal::Host)?;
         match &host {
             Host::Name(name) if !host.is_loopback() && !self.names.contains(&host) => {
                 Err(Refusal::Name(name.clone()))
@@ -117,7 +117,7 @@ impl Access {
     /// Returns `true` if the request is addressed to a loopback host or to a name in the `hosts` setting. It
     /// then comes from this machine, a tunnel or a proxy. A client gains no permissions by forging the
     /// header.
-    pub(super) fn is_for_here(&self, request: &Parts) -> bool {
+    pub(super) fn is_for_local_host(&self, request: &Parts) -> bool {
         match self.host(request) {
             Ok(Some((host, _))) => host.is_loopback() || self.hosts.contains(&host),
             Ok(None) | Err(_) => false,
@@ -125,7 +125,7 @@ impl Access {
     }
 
     /// Returns `true` if `origin` is that of the dashboard that the node serves at this host.
-    fn is_own(&self, origin: &Origin, (host, port): &(Host, Option<u16>)) -> bool {
+    fn is_own_origin(&self, origin: &Origin, (host, port): &(Host, Option<u16>)) -> bool {
         // Nodes serve the dashboard over plain HTTP. Only a proxy with a configured name can add TLS.
         (!origin.is_secure || self.names.contains(host))
             && origin.host == *host
@@ -134,10 +134,10 @@ impl Access {
 
     /// Logs a rejection, unless it was logged before.
     pub(crate) fn log(&self, refusal: &Refusal, node: Option<&NodeId>) {
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged_refusals.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() < LOGGED_MAX && logged.insert(refusal.clone()) {
             let node = node.map(NodeId::as_str);
-            warn!(node, "rejected a request: {refusal}");
+            warn!(target: "rumormill_node::http::origin", node, "rejected a request: {refusal}");
         }
     }
 }
@@ -152,20 +152,20 @@ fn is_socket(request: &Parts) -> bool {
 /// Top-level navigation does not count. Frames do: browsers refuse to render the response, but the embedding
 /// page may still detect that there was one.
 fn is_subresource(request: &Parts) -> bool {
-    let is = |name, word: &str| {
+    let has_header = |name, word: &str| {
         let mut values = request.headers.get_all(name).iter();
         values.next().is_some_and(|value| value == word) && values.next().is_none()
     };
-    let is_from_here = is(SEC_FETCH_SITE, "same-origin") || is(SEC_FETCH_SITE, "none");
+    let is_from_here = has_header(SEC_FETCH_SITE, "same-origin") || has_header(SEC_FETCH_SITE, "none");
     let is_framed = ["iframe", "frame", "fencedframe", "object", "embed"]
         .iter()
-        .any(|destination| is(SEC_FETCH_DEST, destination));
-    let is_opened = request.method == Method::GET && is(SEC_FETCH_MODE, "navigate") && !is_framed;
+        .any(|destination| has_header(SEC_FETCH_DEST, destination));
+    let is_opened = request.method == Method::GET && has_header(SEC_FETCH_MODE, "navigate") && !is_framed;
     request.headers.contains_key(SEC_FETCH_SITE) && !is_from_here && !is_opened
 }
 
 /// Returns `true` if `origin` is the dashboard of another member on the browser's own machine.
-async fn is_node(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<Address>) -> bool {
+async fn is_member_dashboard(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<Address>) -> bool {
     let is_same = |node: Origin| {
         let has_name = [&origin.host, &node.host].iter().any(|host| matches!(host, Host::Name(_)));
         let is_same_host = node.host.is_loopback() && (origin.host == node.host || has_name);
@@ -177,7 +177,7 @@ async fn is_node(origin: &Origin, nodes: impl AsyncFnOnce() -> Vec<Address>) -> 
 
 /// Returns the addresses of all members that have not left. Down members are included, because a dashboard
 /// outlives the node that served it and reconnects through the others.
-pub(crate) async fn nodes(node: &NodeHandle) -> Vec<Address> {
+pub(crate) async fn member_addresses(node: &NodeHandle) -> Vec<Address> {
     let nodes = node.call(|driver| {
         let members = driver.engine.members().iter().filter(|member| member.status != Status::Left);
         members.filter_map(|member| member.address.clone()).collect()

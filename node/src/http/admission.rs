@@ -54,7 +54,7 @@ impl Pools {
     }
 
     /// Registers an unauthenticated connection, evicting the oldest one if the pool is full.
-    pub(super) fn enter(self: &Arc<Self>) -> Admission {
+    pub(super) fn register_connection(self: &Arc<Self>) -> Admission {
         let evicted = Arc::new(Notify::new());
         let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
         if unauthenticated.len() >= self.unauthenticated_max
@@ -85,7 +85,7 @@ impl Pools {
         Some(permits)
     }
 
-    fn leave(&self, signal: &Arc<Notify>) {
+    fn remove_unauthenticated(&self, signal: &Arc<Notify>) {
         let mut unauthenticated = self.unauthenticated.lock().unwrap_or_else(PoisonError::into_inner);
         // Most clients authenticate immediately, so search from the back.
         if let Some(at) = unauthenticated.iter().rposition(|other| Arc::ptr_eq(other, signal)) {
@@ -130,7 +130,7 @@ impl Admission {
         if slot.permits.get().is_none() {
             let Some(permits) = slot.pools.acquire(client) else { return false };
             slot.permits.get_or_init(|| permits);
-            slot.pools.leave(&slot.evicted);
+            slot.pools.remove_unauthenticated(&slot.evicted);
         }
         true
     }
@@ -151,6 +151,6 @@ impl Admission {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.pools.leave(&self.evicted);
+        self.pools.remove_unauthenticated(&self.evicted);
     }
 }

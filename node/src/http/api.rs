@@ -4,17 +4,17 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::authentication::Authenticator;
-use super::authorization::Attributed;
+use super::authorization::AttributedHandle;
 use super::codes::CODE_LIFETIME;
 use super::config;
 use super::keys;
 use super::policy::{Clients, Policy, ScopeRule};
-use super::problem::{Body, Failure, Named, problem};
+use super::problem::{Body, Failure, PathParams, problem};
 use super::routes::Routes;
 use super::{cluster, peers};
 use crate::handle::NodeHandle;
 use crate::read::Reader;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Claims, InvalidTokenId, TokenId};
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -29,13 +29,19 @@ use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     // A token must not be able to issue a login code, because the resulting session could outlive the token.
-    let key_holders =
-        Policy { clients: Clients::KeyHolders, scope: ScopeRule::Refused, sync: Need::Revocations };
+    let key_holders = Policy {
+        clients: Clients::KeyHolders,
+        scope: ScopeRule::Refused,
+        sync: SyncRequirement::Revocations,
+    };
     Routes::new()
-        .api(routes!(status), Policy::new(Role::Read, ScopeRule::Filtered, Need::Nothing))
-        .api(routes!(members), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, Need::Seed))
-        .api(routes!(leave_member), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(status), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Nothing))
+        .api(routes!(members), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api(routes!(forget), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
+        .api(
+            routes!(leave_member),
+            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
         .merge(super::services::routes())
         .merge(super::prometheus::routes())
         .merge(keys::routes())
@@ -44,17 +50,17 @@ pub(super) fn routes() -> Routes {
         .merge(super::watch::routes())
         .merge(cluster::routes())
         .merge(config::routes())
-        .api(routes!(join), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
-        .api(routes!(leave), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(join), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations))
+        .api(routes!(leave), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations))
         .api(
             routes!(super::readiness::accept_loss),
-            Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations),
+            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
         )
         .merge(super::trace::routes())
-        .api(routes!(minutes), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(incidents), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(minutes), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api(routes!(incidents), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
         .api(routes!(make_code), key_holders)
-        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, Need::Seed))
+        .api(routes!(revoke), Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Seed))
 }
 
 pub(crate) async fn healthz(State(node): State<NodeHandle>) -> Result<&'static str, Failure> {
@@ -89,7 +95,10 @@ async fn members(State(node): State<NodeHandle>) -> Result<Json<MemberList>, Fai
     (status = 404, description = "There is no such member", body = Problem),
     (status = 409, description = "The member is not down", body = Problem),
 ))]
-async fn forget(State(node): State<NodeHandle>, Named(member): Named) -> Result<Json<MemberList>, Failure> {
+async fn forget(
+    State(node): State<NodeHandle>,
+    PathParams(member): PathParams,
+) -> Result<Json<MemberList>, Failure> {
     node.forget(&member_name(&member)?).await?;
     members(State(node)).await
 }
@@ -105,7 +114,7 @@ async fn forget(State(node): State<NodeHandle>, Named(member): Named) -> Result<
 ))]
 async fn leave_member(
     State(node): State<NodeHandle>,
-    Named(member): Named,
+    PathParams(member): PathParams,
 ) -> Result<Json<ExtendedStatus>, Failure> {
     let member = member_name(&member)?;
     if member == *node.id() {
@@ -157,7 +166,7 @@ async fn make_code(
         })?;
     }
     let lifetime = body.ttl_ms.map_or(CODE_LIFETIME, Duration::from_millis);
-    Ok(Json(CodeView { code: authenticator.code(claims, lifetime) }))
+    Ok(Json(CodeView { code: authenticator.issue_login_code(claims, lifetime) }))
 }
 
 /// Revokes a token. The revocation takes effect on this node immediately, and on other nodes as it is
@@ -166,7 +175,7 @@ async fn make_code(
     (status = 200, description = "The ID of the revoked token", body = RevokeBody),
 ))]
 async fn revoke(
-    Attributed(node): Attributed,
+    AttributedHandle(node): AttributedHandle,
     Body(body): Body<RevokeBody>,
 ) -> Result<Json<RevokeBody>, Failure> {
     let token: TokenId = body.token.parse().map_err(|why: InvalidTokenId| {

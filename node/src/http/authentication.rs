@@ -53,16 +53,16 @@ struct LocalKeys(Arc<Proofs>);
 /// added to each of its requests.
 pub(super) async fn open(
     stream: TcpStream,
-    lock: Option<&KeySource>,
+    key_source: Option<&KeySource>,
     handshake_turns: &tokio::sync::Mutex<()>,
 ) -> io::Result<(Stream, Extensions)> {
     let opening = async {
         let mut first = [0];
         let mut extensions = Extensions::new();
-        if lock.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
+        if key_source.is_none() || stream.peek(&mut first).await? == 0 || first != [FIRST_BYTE] {
             return Ok((Box::new(stream) as Stream, extensions));
         }
-        let proofs = match lock {
+        let proofs = match key_source {
             Some(KeySource::Cluster(proofs)) => proofs.clone(),
             Some(KeySource::Commands(file, cluster)) if let Ok(keys) = file::read_again(file) => {
                 let found = Arc::new(Proofs::new(&keys, cluster));
@@ -120,10 +120,10 @@ impl Authenticator {
         nodes: impl AsyncFnOnce() -> Vec<Address>,
     ) -> Result<Caller, Refusal> {
         if let Some(proofs) = &self.proofs {
-            return self.with_key(proofs, access, request);
+            return self.authenticate_in_keyed_cluster(proofs, access, request);
         }
         if let Some(LocalKeys(proofs)) = request.extensions.get() {
-            let guest = by_key(proofs, request).ok_or(Refusal::Key)??;
+            let guest = authenticate_by_key_proof(proofs, request).ok_or(Refusal::Key)??;
             // A keyless member would give anyone access to a cluster that has a key.
             return if request.uri.path() == GOSSIP_PATH { Err(Refusal::Keyless) } else { Ok(guest) };
         }
@@ -141,34 +141,39 @@ impl Authenticator {
 
     /// Issues a one-time login code for the dashboard. Returns `None` if the cluster has no key, because no
     /// login is needed.
-    pub(super) fn code(&self, claims: Claims, lifetime: Duration) -> Option<String> {
+    pub(super) fn issue_login_code(&self, claims: Claims, lifetime: Duration) -> Option<String> {
         if self.proofs.is_some() {
-            Some(self.codes.make(claims, lifetime, clock::since_boot()))
+            Some(self.codes.issue(claims, lifetime, clock::since_boot()))
         } else {
             None
         }
     }
 
     /// Derives from `token` a token that is valid only at `node` and has the same lifetime.
-    pub(super) fn pass(&self, token: &str, node: &NodeId) -> Option<String> {
+    pub(super) fn issue_failover_token(&self, token: &str, node: &NodeId) -> Option<String> {
         self.proofs.as_ref()?.token_for(token, node)
     }
 
     /// Issues a badge for a browser client.
-    pub(super) fn badge(&self) -> String {
-        badge::draw(self.proofs.as_deref())
+    pub(super) fn issue_badge(&self) -> String {
+        badge::issue(self.proofs.as_deref())
     }
 
     /// Returns the name in the badge that a browser client presents, if the badge is valid.
-    pub(super) fn guest(&self, upgrade: &Upgrade) -> Option<NodeId> {
-        upgrade.offered().find_map(|word| badge::check(word, self.proofs.as_deref()))
+    pub(super) fn browser_client_name(&self, upgrade: &Upgrade) -> Option<NodeId> {
+        upgrade.offered_protocols().find_map(|word| badge::check(word, self.proofs.as_deref()))
     }
 
-    fn with_key(&self, proofs: &Arc<Proofs>, access: &Access, request: &Parts) -> Result<Caller, Refusal> {
-        if let Some(guest) = by_key(proofs, request) {
+    fn authenticate_in_keyed_cluster(
+        &self,
+        proofs: &Arc<Proofs>,
+        access: &Access,
+        request: &Parts,
+    ) -> Result<Caller, Refusal> {
+        if let Some(guest) = authenticate_by_key_proof(proofs, request) {
             return guest;
         }
-        if request.extensions.get::<Binding>().is_none() && !access.is_for_here(request) {
+        if request.extensions.get::<Binding>().is_none() && !access.is_for_local_host(request) {
             return Err(Refusal::Plain);
         }
         // Browsers never attach a token automatically, so the origin need not be checked.
@@ -178,22 +183,22 @@ impl Authenticator {
     }
 
     fn permissions(&self, proofs: &Arc<Proofs>, request: &Parts) -> Result<Permissions, Refusal> {
-        let (Some(shown), Some(node)) = (presented_token(request), &self.node) else {
+        let (Some(presented), Some(node)) = (presented_token(request), &self.node) else {
             return Ok(Permissions::NOTHING);
         };
         let now = SystemTime::now();
-        let fresh = if shown.starts_with(CODE_PREFIX) {
+        let fresh = if presented.starts_with(CODE_PREFIX) {
             if request.uri.path() != OBSERVE_PATH {
-                let is_valid = self.codes.is_valid(shown, clock::since_boot());
+                let is_valid = self.codes.is_valid(presented, clock::since_boot());
                 return Err(if is_valid { Refusal::UnredeemedCode } else { Refusal::Code });
             }
-            let claims = self.codes.take(shown, clock::since_boot()).ok_or(Refusal::Code)?;
+            let claims = self.codes.take(presented, clock::since_boot()).ok_or(Refusal::Code)?;
             Some(proofs.token(&claims, PAGE_LIFETIME, now))
         } else {
             None
         };
         let is_new = fresh.is_some();
-        let token = fresh.unwrap_or_else(|| shown.to_owned());
+        let token = fresh.unwrap_or_else(|| presented.to_owned());
         let (Claims { role, name, scope, staged_service }, credential) =
             proofs.verify(&token, node, now).map_err(Refusal::Token)?;
         Ok(Permissions {
@@ -204,7 +209,7 @@ impl Authenticator {
             credential: Some(credential),
             has_key: false,
             token: Some(token),
-            is_new,
+            is_token_new: is_new,
         })
     }
 }
@@ -231,7 +236,7 @@ impl From<Invalidated> for Failure {
 }
 
 /// Authenticates a request by its key proof. Returns `None` if it carries no proof.
-fn by_key(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusal>> {
+fn authenticate_by_key_proof(proofs: &Arc<Proofs>, request: &Parts) -> Option<Result<Caller, Refusal>> {
     let binding = request.extensions.get::<Binding>()?;
     let offer = request.headers.get(KEY)?;
     let Some((proof, credential)) = proofs.answer(offer, binding) else { return Some(Err(Refusal::Key)) };

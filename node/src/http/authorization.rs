@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// The keys that a request can read or affect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Reach<'a> {
+pub(crate) enum AffectedKeys<'a> {
     /// None, or only those in the client's scope, because the handler filters its response.
     Filtered,
     /// This key, or all keys that start with it.
@@ -44,7 +44,7 @@ pub(crate) struct Permissions {
     /// The client's token, if it used one.
     pub(super) token: Option<String>,
     /// Whether `token` was just issued in exchange for a login code.
-    pub(super) is_new: bool,
+    pub(super) is_token_new: bool,
 }
 
 impl fmt::Debug for Permissions {
@@ -64,7 +64,7 @@ impl Permissions {
         credential: None,
         has_key: true,
         token: None,
-        is_new: false,
+        is_token_new: false,
     };
 
     /// The permissions of an unauthenticated client.
@@ -76,7 +76,7 @@ impl Permissions {
         credential: None,
         has_key: false,
         token: None,
-        is_new: false,
+        is_token_new: false,
     };
 
     /// Returns the name of the client's token, or `None` if the client has no named token.
@@ -92,14 +92,14 @@ impl Permissions {
     /// Checks that an observer may execute a command.
     pub(super) fn check_command(&self, command: &Command) -> Result<(), Failure> {
         let (role, reach) = match command {
-            Command::Query { query, .. } => (Role::Read, reach_of_query(query)),
+            Command::Query { query, .. } => (Role::Read, affected_keys_of_query(query)),
             Command::Set { key, .. }
             | Command::Put { key, .. }
             | Command::Add { key, .. }
             | Command::Remove { key, .. }
             | Command::Delete { key }
-            | Command::Increment { key, .. } => (Role::Write, Reach::Key(key)),
-            Command::Configure { .. } => (Role::Admin, Reach::Unlimited),
+            | Command::Increment { key, .. } => (Role::Write, AffectedKeys::Key(key)),
+            Command::Configure { .. } => (Role::Admin, AffectedKeys::Unlimited),
         };
         self.check(Clients::Role(role), reach)
     }
@@ -115,12 +115,12 @@ impl Permissions {
 
     /// Returns `true` if the client may join as a browser client. Members receive all keys.
     pub(super) fn can_join(&self) -> bool {
-        self.check(Clients::Role(Role::Write), Reach::Unlimited).is_ok()
+        self.check(Clients::Role(Role::Write), AffectedKeys::Unlimited).is_ok()
     }
 
     /// Returns `true` if the client may learn the size of the store, which the metrics contain.
     pub(super) fn can_see_store_size(&self) -> bool {
-        self.check(Clients::Role(Role::Metrics), Reach::Unlimited).is_ok()
+        self.check(Clients::Role(Role::Metrics), AffectedKeys::Unlimited).is_ok()
     }
 
     /// Returns a reader with the client's scope and credential.
@@ -129,7 +129,7 @@ impl Permissions {
     }
 
     /// Checks the client's role and scope. Every request on every port passes through this method.
-    pub(super) fn check(&self, clients: Clients, reach: Reach<'_>) -> Result<(), Failure> {
+    pub(super) fn check(&self, clients: Clients, reach: AffectedKeys<'_>) -> Result<(), Failure> {
         let needed = match clients {
             Clients::Any | Clients::Anonymous => return Ok(()),
             Clients::KeyHolders | Clients::Members if self.has_key => return Ok(()),
@@ -154,10 +154,10 @@ impl Permissions {
             return Err(problem(StatusCode::FORBIDDEN, "role", "Insufficient role", detail));
         }
         match reach {
-            Reach::Key(key) if !self.scope.contains(key) => {
+            AffectedKeys::Key(key) if !self.scope.contains(key) => {
                 Err(outside_scope(&self.scope, "the key is outside the token's scope"))
             }
-            Reach::Unlimited if self.scope.is_limited() => {
+            AffectedKeys::Unlimited if self.scope.is_limited() => {
                 Err(outside_scope(&self.scope, "this request requires a token without a scope"))
             }
             _ => Ok(()),
@@ -181,9 +181,9 @@ fn outside_scope(scope: &Scope, what: &str) -> Failure {
 }
 
 /// Returns the reach of an observer's query.
-fn reach_of_query(query: &PeerQuery) -> Reach<'_> {
+fn affected_keys_of_query(query: &PeerQuery) -> AffectedKeys<'_> {
     match query {
-        PeerQuery::Versions { key } | PeerQuery::Arrival { key, .. } => Reach::Key(key),
+        PeerQuery::Versions { key } | PeerQuery::Arrival { key, .. } => AffectedKeys::Key(key),
         PeerQuery::Members
         | PeerQuery::Services
         | PeerQuery::Config
@@ -193,7 +193,7 @@ fn reach_of_query(query: &PeerQuery) -> Reach<'_> {
         | PeerQuery::Incidents
         | PeerQuery::Minutes
         | PeerQuery::ZoneTag
-        | PeerQuery::Seen { .. } => Reach::Filtered,
+        | PeerQuery::Seen { .. } => AffectedKeys::Filtered,
     }
 }
 
@@ -208,9 +208,9 @@ impl FromRequestParts<NodeHandle> for Reader {
 
 /// Extracts a handle whose writes the history attributes to the client's token.
 #[derive(Debug)]
-pub(super) struct Attributed(pub(super) NodeHandle);
+pub(super) struct AttributedHandle(pub(super) NodeHandle);
 
-impl FromRequestParts<NodeHandle> for Attributed {
+impl FromRequestParts<NodeHandle> for AttributedHandle {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, node: &NodeHandle) -> Result<Self, Infallible> {

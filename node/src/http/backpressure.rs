@@ -1,8 +1,9 @@
 //! Pauses a streamed response until the socket has accepted its earlier chunks.
 //!
-//! hyper buffers about 400 KB for a client that does not read. Its setting for that size also limits request headers,
-//! so it cannot be lowered. Instead, [`Paced`] counts the bytes that hyper takes from a body, and [`Tracked`] resets the
-//! count when hyper flushes the socket, which it does once its own buffer is empty.
+//! hyper buffers about 400 KB for a client that does not read. Its setting for that size also limits request
+//! headers, so it cannot be lowered. Instead, [`BackpressureBody`] counts the bytes that hyper takes from a
+//! body, and [`FlushTrackingSocket`] resets the count when hyper flushes the socket, which it does once its
+//! own buffer is empty.
 
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
@@ -26,18 +27,18 @@ pub(super) struct Backlog {
 }
 
 /// A response body that waits while its connection has a backlog.
-pub(super) struct Paced {
+pub(super) struct BackpressureBody {
     pub(super) body: Body,
     pub(super) backlog: Arc<Backlog>,
 }
 
 /// A socket that clears its connection's backlog when it is flushed.
-pub(super) struct Tracked<S> {
+pub(super) struct FlushTrackingSocket<S> {
     pub(super) socket: S,
     pub(super) backlog: Arc<Backlog>,
 }
 
-impl HttpBody for Paced {
+impl HttpBody for BackpressureBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -68,7 +69,7 @@ impl HttpBody for Paced {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Tracked<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for FlushTrackingSocket<S> {
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.socket).poll_flush(cx))?;
         self.backlog.bytes.store(0, Ordering::Relaxed);
@@ -97,7 +98,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Tracked<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Tracked<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for FlushTrackingSocket<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -123,7 +124,7 @@ mod tests {
     async fn chunks_read_ahead(is_paced: bool) -> usize {
         let (mut client, socket) = duplex(1_024);
         let backlog = Arc::new(Backlog::default());
-        let socket = Tracked { socket, backlog: backlog.clone() };
+        let socket = FlushTrackingSocket { socket, backlog: backlog.clone() };
         let produced = Arc::new(AtomicUsize::new(0));
         let counter = produced.clone();
         let service = service_fn(move |_| {
@@ -133,7 +134,7 @@ mod tests {
                 io::Result::Ok(vec![0; UNSENT_BYTES_MAX])
             }));
             if is_paced {
-                body = Body::new(Paced { body, backlog: backlog.clone() });
+                body = Body::new(BackpressureBody { body, backlog: backlog.clone() });
             }
             std::future::ready(io::Result::Ok(hyper::Response::new(body)))
         });

@@ -5,12 +5,12 @@
 use super::admission::Admission;
 use super::authorization::Permissions;
 use super::policy::{Policy, ScopeRule};
-use super::problem::{Failure, Named, QueryString};
+use super::problem::{Failure, PathParams, QueryString};
 use super::routes::Routes;
 use super::sse;
 use crate::handle::NodeHandle;
 use crate::read::json;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::response::Response;
 use axum::response::sse::Event;
@@ -27,13 +27,15 @@ use utoipa_axum::routes;
 pub(super) fn routes() -> Routes {
     let routes = Routes::new();
     #[cfg(feature = "dns")]
-    let routes =
-        routes.api(routes!(super::dns::dns), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations));
+    let routes = routes.api(
+        routes!(super::dns::dns),
+        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+    );
     // The owners of a key depend only on the member list, so the key need not be in the scope.
     routes
-        .api(routes!(owners), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
-        .api(routes!(watch_owners), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
-        .api(routes!(watch_cluster), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+        .api(routes!(owners), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+        .api(routes!(watch_owners), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
+        .api(routes!(watch_cluster), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -62,7 +64,7 @@ impl OwnersQuery {
 ))]
 async fn owners(
     State(node): State<NodeHandle>,
-    Named(key): Named,
+    PathParams(key): PathParams,
     QueryString(query): QueryString<OwnersQuery>,
 ) -> Result<Json<OwnerList>, Failure> {
     Key::new(&key)?;
@@ -78,14 +80,14 @@ async fn owners(
 ))]
 async fn watch_owners(
     State(node): State<NodeHandle>,
-    Named(key): Named,
+    PathParams(key): PathParams,
     Extension(permissions): Extension<Permissions>,
     Extension(admission): Extension<Admission>,
     QueryString(query): QueryString<OwnersQuery>,
 ) -> Result<Response, Failure> {
     Key::new(&key)?;
     let lists = node.watch_owners(&key, query.count()).await?;
-    Ok(sse::respond(lists.map(|owners| change(OwnerList { owners })), permissions, &admission))
+    Ok(sse::respond(lists.map(|owners| change_event(OwnerList { owners })), permissions, &admission))
 }
 
 /// Streams the members, with their tags and service instances, as server-sent events.
@@ -108,6 +110,6 @@ fn catalog_event(catalog: Arc<Catalog>) -> impl Iterator<Item = Vec<u8>> {
     members.chain(json::array(",\"services\":", instances, "}\n\n".to_owned()))
 }
 
-fn change(value: impl Serialize) -> Event {
+fn change_event(value: impl Serialize) -> Event {
     Event::default().event("change").json_data(value).expect("views always encode")
 }

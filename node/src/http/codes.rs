@@ -34,7 +34,7 @@ impl fmt::Debug for Codes {
 
 impl Codes {
     /// Issues a code for a session with `claims`.
-    pub(super) fn make(&self, claims: Claims, lifetime: Duration, now: Duration) -> String {
+    pub(super) fn issue(&self, claims: Claims, lifetime: Duration, now: Duration) -> String {
         let secret = random::bytes::<16>();
         let code = format!("{CODE_PREFIX}{}", BASE64URL_NOPAD.encode(&secret));
         let mut codes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -70,14 +70,14 @@ mod tests {
     fn code_is_single_use_and_expires() {
         let codes = Codes::default();
         let now = Duration::from_secs(1);
-        let code = codes.make(Claims::new(Role::Read), CODE_LIFETIME, now);
+        let code = codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now);
         assert_eq!(codes.take("rmc1.other", now), None);
         assert_eq!(codes.take(&code, now), Some(Claims::new(Role::Read)));
         assert_eq!(codes.take(&code, now), None, "already used");
-        let code = codes.make(Claims::new(Role::Admin), Duration::MAX, now);
+        let code = codes.issue(Claims::new(Role::Admin), Duration::MAX, now);
         assert_eq!(codes.take(&code, now + CODE_LIFETIME_MAX), None, "expired");
-        let first = codes.make(Claims::new(Role::Read), CODE_LIFETIME, now);
-        (0..CODES_MAX).for_each(|_| drop(codes.make(Claims::new(Role::Read), CODE_LIFETIME, now)));
+        let first = codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now);
+        (0..CODES_MAX).for_each(|_| drop(codes.issue(Claims::new(Role::Read), CODE_LIFETIME, now)));
         assert_eq!(codes.take(&first, now), None, "evicted by newer codes");
     }
 }

@@ -35,7 +35,7 @@ impl<S: Send + Sync> FromRequestParts<S> for WritePrecondition {
         Ok(Self(match (matching, none_matching) {
             (None, None) => Condition::Always,
             (Some(Tags::Any), None) => Condition::Present,
-            (Some(Tags::These(tags)), None) => Condition::OneOf(strong(tags)?),
+            (Some(Tags::These(tags)), None) => Condition::OneOf(strong_versions(tags)?),
             (None, Some(Tags::Any)) => Condition::Absent,
             (None, Some(Tags::These(tags))) => {
                 Condition::NoneOf(tags.into_iter().map(|tag| tag.version).collect())
@@ -48,7 +48,7 @@ impl<S: Send + Sync> FromRequestParts<S> for WritePrecondition {
 }
 
 /// Returns the versions of the strong tags. A weak tag never satisfies `If-Match` (RFC 9110, section 13.1.1).
-fn strong(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
+fn strong_versions(tags: Vec<Tag>) -> Result<Vec<String>, Failure> {
     let strong: Vec<String> = tags.into_iter().filter(|tag| !tag.is_weak).map(|tag| tag.version).collect();
     if strong.is_empty() {
         let detail = "If-Match cannot use a weak ETag (W/\"...\"), which a proxy may create when it compresses a \
@@ -70,16 +70,16 @@ impl IntoParams for WritePrecondition {
 /// compressing proxies produce.
 #[derive(Debug)]
 pub(crate) struct ReadPreconditions {
-    wanted: Option<Tags>,
-    known: Option<Tags>,
+    if_match: Option<Tags>,
+    if_none_match: Option<Tags>,
 }
 
 impl ReadPreconditions {
     /// Evaluates the preconditions against `entry`, and returns `whole`, 304 or 412 (RFC 9110, section
     /// 13.2.2).
     pub(crate) fn answer(self, entry: &Entry, whole: impl IntoResponse) -> Result<Response, Failure> {
-        if let Some(Tags::These(tags)) = self.wanted
-            && !strong(tags)?.contains(&entry.version)
+        if let Some(Tags::These(tags)) = self.if_match
+            && !strong_versions(tags)?.contains(&entry.version)
         {
             let detail = "the entry's version does not match If-Match";
             return Err(problem(
@@ -89,11 +89,11 @@ impl ReadPreconditions {
                 detail,
             ));
         }
-        let is_known = self.known.is_some_and(|known| match known {
+        let is_known = self.if_none_match.is_some_and(|known| match known {
             Tags::Any => true,
             Tags::These(tags) => tags.iter().any(|tag| tag.version == entry.version),
         });
-        Ok(if is_known { tagged(entry, StatusCode::NOT_MODIFIED) } else { tagged(entry, whole) })
+        Ok(if is_known { with_etag(entry, StatusCode::NOT_MODIFIED) } else { with_etag(entry, whole) })
     }
 }
 
@@ -102,8 +102,8 @@ impl<S: Send + Sync> FromRequestParts<S> for ReadPreconditions {
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
         Ok(Self {
-            wanted: tags(&parts.headers, &header::IF_MATCH)?,
-            known: tags(&parts.headers, &header::IF_NONE_MATCH)?,
+            if_match: tags(&parts.headers, &header::IF_MATCH)?,
+            if_none_match: tags(&parts.headers, &header::IF_NONE_MATCH)?,
         })
     }
 }
@@ -117,7 +117,7 @@ impl IntoParams for ReadPreconditions {
 }
 
 /// Adds the entry's version to a response as its `ETag`.
-pub(crate) fn tagged(entry: &Entry, answer: impl IntoResponse) -> Response {
+pub(crate) fn with_etag(entry: &Entry, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     let tag = HeaderValue::try_from(format!("\"{}\"", entry.version));
     response.headers_mut().insert(header::ETAG, tag.expect("a version is hexadecimal digits"));
@@ -144,13 +144,13 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, Failure>
     }
     // Repeated header lines form one list.
     let text = lines.join(",");
-    let read = if text.trim() == "*" { Some(Tags::Any) } else { listed(&text).map(Tags::These) };
+    let read = if text.trim() == "*" { Some(Tags::Any) } else { parse_tag_list(&text).map(Tags::These) };
     let wrong = || invalid(&format!("{name} must be * or a list of quoted versions, as returned in ETag"));
     read.map(Some).ok_or_else(wrong)
 }
 
 /// Parses a non-empty list of entity tags such as `"a", W/"b"` (RFC 9110, sections 8.8.3 and 5.6.1).
-fn listed(text: &str) -> Option<Vec<Tag>> {
+fn parse_tag_list(text: &str) -> Option<Vec<Tag>> {
     let between = |c: char| c == ',' || c.is_ascii_whitespace();
     let mut tags = Vec::new();
     let mut rest = text.trim_matches(between);
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn entity_tag_lists_follow_rfc_9110() {
         let read = |text: &str| {
-            let tags = listed(text)?.into_iter();
+            let tags = parse_tag_list(text)?.into_iter();
             Some(
                 tags.map(|tag| format!("{}{}", if tag.is_weak { "~" } else { "" }, tag.version))
                     .collect::<Vec<_>>(),

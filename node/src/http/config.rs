@@ -6,7 +6,7 @@ use super::policy::{Policy, ScopeRule};
 use super::problem::{Body, Failure, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::tools::suggest::suggest;
 use axum::Json;
 use axum::extract::State;
@@ -26,8 +26,11 @@ const LOG: &str = "log";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(config), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(patch_config), Policy::new(Role::Admin, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(config), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api(
+            routes!(patch_config),
+            Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Revocations),
+        )
 }
 
 /// Returns the settings that can change at run time.
@@ -41,11 +44,11 @@ async fn config(State(node): State<NodeHandle>) -> Result<Json<Map<String, Value
 /// Returns the current run-time settings.
 pub(super) async fn configuration(node: &NodeHandle) -> Result<Map<String, Value>, Failure> {
     let tuning = node.tuning().await?;
-    Ok(shown(tuning, node.log_filter()))
+    Ok(settings_to_json(tuning, node.log_filter()))
 }
 
 /// Encodes the tuning as a JSON object, with the log filter if that is adjustable.
-fn shown(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
+fn settings_to_json(tuning: Tuning, log: Option<String>) -> Map<String, Value> {
     let Ok(Value::Object(mut fields)) = serde_json::to_value(tuning) else {
         unreachable!("a tuning encodes to a JSON object");
     };
@@ -70,16 +73,16 @@ pub(super) async fn configure(
     mut changes: Map<String, Value>,
 ) -> Result<Map<String, Value>, Failure> {
     let log = changes.remove(LOG);
-    let known = shown(node.tuning().await?, node.log_filter());
+    let known = settings_to_json(node.tuning().await?, node.log_filter());
     if log.is_some() && !known.contains_key(LOG) {
-        return Err(unknown(LOG, &known));
+        return Err(unknown_setting_error(LOG, &known));
     }
     for (name, value) in &changes {
         check_field(name, value, &known)?;
     }
     let log = log.map(|log| match log {
         Value::String(filter) => Ok(filter),
-        other => Err(invalid(format!(
+        other => Err(invalid_setting_error(format!(
             "invalid value {other} for '{LOG}': expected a string; the current value is \"{}\"",
             known[LOG]
         ))),
@@ -87,34 +90,36 @@ pub(super) async fn configure(
     let log = log.transpose()?;
     // Validate the tuning before changing the log filter, so that the update is all or nothing.
     let wanted = changes.clone();
-    node.call(move |driver| patched(driver.engine.config().tuning, wanted)?.check().map_err(Failure::from))
-        .await??;
+    node.call(move |driver| {
+        apply_patch(driver.engine.config().tuning, wanted)?.check().map_err(Failure::from)
+    })
+    .await??;
     if let Some(filter) = log {
         node.set_log_filter(&filter).await?;
     }
     let tuning = node
         .call(move |driver| {
-            let tuning = patched(driver.engine.config().tuning, changes)?;
+            let tuning = apply_patch(driver.engine.config().tuning, changes)?;
             let now = driver.now();
             driver.engine.tune(tuning, now)?;
             Ok::<_, Failure>(tuning)
         })
         .await??;
-    Ok(shown(tuning, node.log_filter()))
+    Ok(settings_to_json(tuning, node.log_filter()))
 }
 
 fn check_field(name: &str, value: &Value, known: &Map<String, Value>) -> Result<(), Failure> {
-    let Some(now) = known.get(name) else { return Err(unknown(name, known)) };
+    let Some(now) = known.get(name) else { return Err(unknown_setting_error(name, known)) };
     let alone = Map::from_iter([(name.to_owned(), value.clone())]);
     match serde_json::from_value::<Tuning>(Value::Object(alone)) {
         Ok(_) => Ok(()),
-        Err(error) => {
-            Err(invalid(format!("invalid value {value} for '{name}': {error}; the current value is {now}")))
-        }
+        Err(error) => Err(invalid_setting_error(format!(
+            "invalid value {value} for '{name}': {error}; the current value is {now}"
+        ))),
     }
 }
 
-fn unknown(name: &str, known: &Map<String, Value>) -> Failure {
+fn unknown_setting_error(name: &str, known: &Map<String, Value>) -> Failure {
     let near = suggest(name, known.keys().map(String::as_str));
     let near = near.map_or_else(String::new, |near| format!(" (did you mean '{near}'?)"));
     let known = known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -122,18 +127,18 @@ fn unknown(name: &str, known: &Map<String, Value>) -> Failure {
     problem(StatusCode::UNPROCESSABLE_ENTITY, "unknown-field", "Unknown field", detail)
 }
 
-fn invalid(detail: String) -> Failure {
+fn invalid_setting_error(detail: String) -> Failure {
     problem(StatusCode::UNPROCESSABLE_ENTITY, "invalid-value", "Invalid value", detail)
 }
 
 /// Returns `tuning` with `changes` applied. The caller has validated each field.
-fn patched(tuning: Tuning, changes: Map<String, Value>) -> Result<Tuning, Failure> {
-    let mut fields = shown(tuning, None);
+fn apply_patch(tuning: Tuning, changes: Map<String, Value>) -> Result<Tuning, Failure> {
+    let mut fields = settings_to_json(tuning, None);
     fields.extend(changes);
-    serde_json::from_value(Value::Object(fields)).map_err(|error| invalid(error.to_string()))
+    serde_json::from_value(Value::Object(fields)).map_err(|error| invalid_setting_error(error.to_string()))
 }
 
-/// A placeholder in the OpenAPI document for the schema that [`described`] generates.
+/// A placeholder in the OpenAPI document for the schema that [`tuning_schema`] generates.
 #[derive(Debug)]
 pub(crate) struct Configuration;
 
@@ -146,7 +151,7 @@ impl PartialSchema for Configuration {
 impl ToSchema for Configuration {}
 
 /// Generates the schema of [`Tuning`] from its default values, so that new fields appear automatically.
-pub(super) fn described() -> Value {
+pub(super) fn tuning_schema() -> Value {
     let mut schema = json!({
         "type": "object",
         "description": "The settings that can change at run time. In an update, omitted fields are unchanged.",
@@ -167,8 +172,8 @@ pub(super) fn described() -> Value {
 
 fn property(name: &str, default: &Value) -> Value {
     let kind = match (name, default) {
-        ("strategy", _) => json!({ "type": "string", "enum": words::<Strategy>() }),
-        ("mode", _) => json!({ "type": "string", "enum": words::<Mode>() }),
+        ("strategy", _) => json!({ "type": "string", "enum": enum_values::<Strategy>() }),
+        ("mode", _) => json!({ "type": "string", "enum": enum_values::<Mode>() }),
         (_, Value::Bool(_)) => json!({ "type": "boolean" }),
         (_, Value::Number(_)) => json!({ "type": "integer", "minimum": 0 }),
         (_, Value::String(_)) => json!({ "type": "string" }),
@@ -181,7 +186,7 @@ fn property(name: &str, default: &Value) -> Value {
 }
 
 /// Returns the valid values of an enum, extracted from its parse error.
-fn words<T: FromStr<Err = UnknownWord>>() -> Vec<String> {
+fn enum_values<T: FromStr<Err = UnknownWord>>() -> Vec<String> {
     let Err(refused) = T::from_str("") else { return Vec::new() };
     let refused = refused.to_string();
     let listed = refused.split("allowed: ").nth(1).into_iter().flat_map(|listed| listed.split(", "));
@@ -194,9 +199,9 @@ mod tests {
 
     #[test]
     fn schema_lists_all_fields_and_enum_values() {
-        assert!(words::<Strategy>().contains(&Strategy::default().to_string()));
-        assert!(words::<Mode>().contains(&Mode::default().to_string()));
-        let described = described();
+        assert!(enum_values::<Strategy>().contains(&Strategy::default().to_string()));
+        assert!(enum_values::<Mode>().contains(&Mode::default().to_string()));
+        let described = tuning_schema();
         assert_eq!(described["properties"]["fanout"]["type"], "integer");
         assert_eq!(described["properties"]["strategy"]["description"], "A node's default is `\"hybrid\"`.");
         assert!(!described.to_string().contains(r#""default":"#), "{described}");

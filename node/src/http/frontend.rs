@@ -12,7 +12,7 @@ use super::problem::Failure;
 use super::refusal::Refusal;
 use super::server;
 use crate::handle::NodeHandle;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::Router;
 use axum::http::StatusCode;
@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use tokio::net::{TcpListener, lookup_host};
 use tokio::sync::watch;
 
-pub(crate) use super::authorization::{Permissions, Reach};
+pub(crate) use super::authorization::{AffectedKeys, Permissions};
 
 /// The parts of a node's HTTP server that an adapter shares.
 #[derive(Debug)]
@@ -60,8 +60,8 @@ impl Frontend {
         node: &NodeHandle,
         request: &Parts,
         role: Role,
-        reach: Reach<'_>,
-        need: Need,
+        reach: AffectedKeys<'_>,
+        need: SyncRequirement,
     ) -> Result<Permissions, Rejection> {
         let guard = Guard { access: &self.access, authenticator: &self.authenticator, node: Some(node) };
         let decision = guard.admit(request, Clients::Role(role), reach, need).await;
@@ -94,7 +94,7 @@ impl Frontend {
         connections: usize,
     ) {
         let router = router.layer(map_response(async |mut response: Response| {
-            page::protect(response.headers_mut());
+            page::add_security_headers(response.headers_mut());
             response
         }));
         // Nodes and the CLI do not use an adapter's port, so tokens may use all connections.

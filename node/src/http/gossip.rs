@@ -12,7 +12,7 @@ use crate::net::address::GOSSIP_PATH;
 use crate::net::link::socket_config;
 use crate::runtime::clock;
 use crate::runtime::driver::{Accepted, Acceptor};
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::trust::tls::Binding;
 use axum::Extension;
 use axum::extract::Request;
@@ -29,7 +29,8 @@ const NO_BADGE: &str =
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(acceptor: Acceptor) -> Routes<S> {
     // Members receive all keys.
-    let policy = Policy { clients: Clients::Members, scope: ScopeRule::Refused, sync: Need::Revocations };
+    let policy =
+        Policy { clients: Clients::Members, scope: ScopeRule::Refused, sync: SyncRequirement::Revocations };
     let handler = move |authenticator, request| gossip(acceptor, authenticator, request);
     Routes::new().get(GOSSIP_PATH, handler, policy)
 }
@@ -46,26 +47,26 @@ async fn gossip(
         let detail = "this node has stopped gossiping";
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "stopped", "The node is stopping", detail));
     }
-    let codec = Codec::ALL[upgrade.chosen];
+    let codec = Codec::ALL[upgrade.protocol_index];
     let remote = upgrade.remote();
     let credential = upgrade.credential();
     let has_key = upgrade.permissions().has_key;
     // Browsers always send `Origin`, and nodes never do.
-    let is_guest = is_page || !has_key;
-    if !is_guest && binding.is_some_and(|binding| !binding.is_certified()) {
+    let is_browser_client = is_page || !has_key;
+    if !is_browser_client && binding.is_some_and(|binding| !binding.is_certified()) {
         let detail = "this cluster requires a certificate signed by its CA in addition to the key; issue one for \
              this node and pass it with --tls-cert and --tls-key";
         return Err(problem(StatusCode::FORBIDDEN, "no-certificate", "Certificate required", detail));
     }
-    let guest = if is_guest { authenticator.guest(&upgrade) } else { None };
-    let mut answer = upgrade.open(socket_config(is_guest), async move |mut socket| {
-        if is_guest && guest.is_none() {
+    let browser_peer = if is_browser_client { authenticator.browser_client_name(&upgrade) } else { None };
+    let mut answer = upgrade.open(socket_config(is_browser_client), async move |mut socket| {
+        if is_browser_client && browser_peer.is_none() {
             // A browser exposes a close reason to the page, but not the body of a failed handshake.
             return close(&mut socket, CloseCode::NameTaken, NO_BADGE).await;
         }
-        acceptor.accept(Accepted { socket, codec, remote, credential, guest }).await;
+        acceptor.accept(Accepted { socket, codec, remote, credential, browser_peer }).await;
     });
-    clock::tell(answer.headers_mut());
+    clock::add_clock_header(answer.headers_mut());
     Ok(answer)
 }
 

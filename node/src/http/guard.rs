@@ -3,13 +3,13 @@
 
 use super::access::{self, Access};
 use super::authentication::{Authenticator, Caller};
-use super::authorization::Reach;
+use super::authorization::AffectedKeys;
 use super::policy::Clients;
 use super::problem::Failure;
 use super::refusal::Refusal;
 use crate::handle::NodeHandle;
 use crate::read::hide_progress;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::write::ChangeError;
 use axum::http::request::Parts;
 
@@ -42,8 +42,8 @@ impl Guard<'_> {
         &self,
         request: &Parts,
         clients: Clients,
-        reach: Reach<'_>,
-        sync: Need,
+        reach: AffectedKeys<'_>,
+        sync: SyncRequirement,
     ) -> Result<Decision, Refusal> {
         // Read before the token is checked: a token that passes while the gate is closed must be checked again.
         let syncing_node = self.node.filter(|node| !node.is_gate_open());
@@ -52,12 +52,12 @@ impl Guard<'_> {
             return Ok(Decision { caller, obstacle: Some(Obstacle::Forbidden(failure)) });
         }
         // A token that was just issued for a login code cannot have been revoked.
-        let may_be_revoked = caller.permissions.token.is_some() && !caller.permissions.is_new;
+        let may_be_revoked = caller.permissions.token.is_some() && !caller.permissions.is_token_new;
         let must_wait = match sync {
-            Need::Nothing => false,
-            Need::Revocations => may_be_revoked,
-            Need::Seed => may_be_revoked || self.node.is_some_and(|node| node.0.requires_seed),
-            Need::Ready => true,
+            SyncRequirement::Nothing => false,
+            SyncRequirement::Revocations => may_be_revoked,
+            SyncRequirement::Seed => may_be_revoked || self.node.is_some_and(|node| node.0.requires_seed),
+            SyncRequirement::Ready => true,
         };
         let mut obstacle = None;
         if must_wait && let Some(node) = syncing_node {
@@ -76,7 +76,7 @@ impl Guard<'_> {
 
     async fn authenticate(&self, request: &Parts) -> Result<Caller, Refusal> {
         let addresses = async || match self.node {
-            Some(node) => access::nodes(node).await,
+            Some(node) => access::member_addresses(node).await,
             None => Vec::new(),
         };
         self.authenticator.admit(self.access, request, addresses).await

@@ -2,13 +2,13 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::Attributed;
+use super::authorization::AttributedHandle;
 use super::policy::{Policy, ScopeRule};
-use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
 use crate::history::HistoryError;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -28,7 +28,7 @@ const LIMIT_DEFAULT: u32 = 100;
 
 pub(super) fn routes() -> Routes {
     // Even reads require the admin role, because the history contains deleted values.
-    let policy = Policy::new(Role::Admin, ScopeRule::Refused, Need::Ready);
+    let policy = Policy::new(Role::Admin, ScopeRule::Refused, SyncRequirement::Ready);
     Routes::new()
         .api(routes!(key_history), policy)
         .api(routes!(purge_history), policy)
@@ -70,7 +70,7 @@ struct PurgeQuery {
     prefix: String,
 }
 
-fn checked(limit: Option<u32>) -> Result<usize, Failure> {
+fn validate_limit(limit: Option<u32>) -> Result<usize, Failure> {
     match limit.unwrap_or(LIMIT_DEFAULT) {
         limit @ 1..=LIMIT_MAX => Ok(limit as usize),
         _ => {
@@ -126,10 +126,10 @@ fn failure(error: HistoryError) -> Failure {
 ))]
 async fn key_history(
     State(node): State<NodeHandle>,
-    Named(key): Named,
+    PathParams(key): PathParams,
     QueryString(HistoryQuery { limit }): QueryString<HistoryQuery>,
 ) -> Result<Json<KeyHistory>, Failure> {
-    node.history(&key, checked(limit)?).await.map(Json).map_err(failure)
+    node.history(&key, validate_limit(limit)?).await.map(Json).map_err(failure)
 }
 
 /// Purges the earlier versions of a register on all nodes.
@@ -143,7 +143,7 @@ async fn key_history(
 ))]
 async fn purge_history(
     State(node): State<NodeHandle>,
-    Named(key): Named,
+    PathParams(key): PathParams,
 ) -> Result<Json<PurgeView>, Failure> {
     node.purge_history(&key).await.map(Json).map_err(failure)
 }
@@ -170,7 +170,7 @@ async fn recent_changes(
     State(node): State<NodeHandle>,
     QueryString(ChangesQuery { prefix, before_us, limit }): QueryString<ChangesQuery>,
 ) -> Result<Json<ChangeList>, Failure> {
-    Ok(Json(node.recent_changes(&prefix, before_us, checked(limit)?).await?))
+    Ok(Json(node.recent_changes(&prefix, before_us, validate_limit(limit)?).await?))
 }
 
 /// Writes an earlier version of a register as a new write.
@@ -183,8 +183,8 @@ async fn recent_changes(
     (status = 507, description = "The store is full"),
 ))]
 async fn rollback_key(
-    Attributed(node): Attributed,
-    Named(key): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(key): PathParams,
     Body(request): Body<KeyRollback>,
 ) -> Result<Json<RollbackView>, Failure> {
     node.rollback(&key, request).await.map(Json).map_err(failure)
@@ -199,7 +199,7 @@ async fn rollback_key(
     (status = 507, description = "The store is full"),
 ))]
 async fn rollback_prefix(
-    Attributed(node): Attributed,
+    AttributedHandle(node): AttributedHandle,
     Body(request): Body<PrefixRollback>,
 ) -> Result<Json<RollbackView>, Failure> {
     node.rollback_prefix(request).await.map(Json).map_err(failure)

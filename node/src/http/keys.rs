@@ -3,17 +3,17 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::{Attributed, select};
-use super::condition::{ReadPreconditions, WritePrecondition, tagged};
+use super::authorization::{AttributedHandle, select};
+use super::condition::{ReadPreconditions, WritePrecondition, with_etag};
 use super::policy::{Policy, ScopeRule};
-use super::problem::{self, Failure, Named, QueryString, no_such_key, problem};
+use super::problem::{self, Failure, PathParams, QueryString, no_such_key, problem};
 use super::routes::Routes;
 use super::{listing, peers};
 use crate::handle::NodeHandle;
 use crate::read::{Reader, Scan};
 use crate::runtime::convert::{Entry, ExtendedEntry};
-use crate::runtime::gate::Need;
-use crate::write::{ChangeError, Checked, Condition};
+use crate::runtime::gate::SyncRequirement;
+use crate::write::{ChangeError, Condition, ValidatedChange};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -38,15 +38,15 @@ const ACKS_MAX: u32 = 16;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, Need::Seed))
-        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(delete_key), Policy::new(Role::Write, ScopeRule::PathKey, Need::Ready))
-        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, Need::Seed))
-        .api(routes!(seen), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(keys), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
+        .api(routes!(key), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(set_key), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(delete_key), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready))
+        .api(routes!(counter), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(increment), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(set), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(change_set), Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Seed))
+        .api(routes!(seen), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -115,7 +115,7 @@ fn answer(acks: Option<Acks>, answer: impl IntoResponse) -> Response {
 async fn write(
     node: &NodeHandle,
     key: &str,
-    change: Checked,
+    change: ValidatedChange,
     condition: Condition,
     WriteQuery { durable, acks }: WriteQuery,
 ) -> Result<((bool, Option<Entry>), Option<Acks>), Failure> {
@@ -171,7 +171,11 @@ async fn keys(
     (status = 412, description = "The entry's version does not match If-Match"),
     (status = 404, description = "The key does not exist"),
 ))]
-async fn key(reader: Reader, Named(key): Named, known: ReadPreconditions) -> Result<Response, Failure> {
+async fn key(
+    reader: Reader,
+    PathParams(key): PathParams,
+    known: ReadPreconditions,
+) -> Result<Response, Failure> {
     let entry = reader.entry::<ExtendedEntry>(&Key::new(&key)?).await?;
     let entry = entry.ok_or_else(|| no_such_key(&key))?;
     known.answer(&entry.base, Json(&entry))
@@ -190,8 +194,8 @@ async fn key(reader: Reader, Named(key): Named, known: ReadPreconditions) -> Res
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn set_key(
-    Attributed(node): Attributed,
-    Named(key): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(key): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
     problem::Body(ExtendedSetBody { value, ttl_ms, kind, binary }): problem::Body<ExtendedSetBody>,
@@ -202,13 +206,18 @@ async fn set_key(
         (SetKind::Register, ttl) if binary => {
             let bytes: Vec<u8> = serde_json::from_str(value.0.get())
                 .map_err(|_| invalid("a binary value must be a list of numbers from 0 to 255"))?;
-            Checked::set(Value::bytes(&bytes).map_err(ChangeError::from)?, ttl.map(Duration::from_millis))?
+            ValidatedChange::set(
+                Value::bytes(&bytes).map_err(ChangeError::from)?,
+                ttl.map(Duration::from_millis),
+            )?
         }
         _ if binary => return Err(invalid("only registers support binary values; omit binary or kind")),
-        (SetKind::Register, ttl) => Checked::set(stored(&value)?, ttl.map(Duration::from_millis))?,
-        (SetKind::MultiValue, None) => Checked::Put(stored(&value)?),
-        (SetKind::Conflict, None) if let Ok(values @ [_, ..]) = listed(&value).as_deref() => {
-            Checked::PutAll(values.iter().map(stored).collect::<Result<_, _>>()?)
+        (SetKind::Register, ttl) => {
+            ValidatedChange::set(to_store_value(&value)?, ttl.map(Duration::from_millis))?
+        }
+        (SetKind::MultiValue, None) => ValidatedChange::Put(to_store_value(&value)?),
+        (SetKind::Conflict, None) if let Ok(values @ [_, ..]) = parse_array(&value).as_deref() => {
+            ValidatedChange::PutAll(values.iter().map(to_store_value).collect::<Result<_, _>>()?)
         }
         (SetKind::Conflict, None) => {
             return Err(invalid("the kind 'conflict' requires a list of at least one value"));
@@ -221,7 +230,7 @@ async fn set_key(
     let mut entry =
         ExtendedEntry::new(written.1.expect("the entry exists after the write"), EntryExtension::default());
     entry.extension.binary = binary;
-    Ok(answer(acks, tagged(&entry.base, Json(&entry))))
+    Ok(answer(acks, with_etag(&entry.base, Json(&entry))))
 }
 
 /// Deletes a key of any kind.
@@ -235,12 +244,12 @@ async fn set_key(
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn delete_key(
-    Attributed(node): Attributed,
-    Named(key): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(key): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
 ) -> Result<Response, Failure> {
-    let (written, acks) = write(&node, &key, Checked::Delete, wanted.into(), query).await?;
+    let (written, acks) = write(&node, &key, ValidatedChange::Delete, wanted.into(), query).await?;
     Ok(answer(acks, Json(DeleteView { key, deleted: written.0 })))
 }
 
@@ -252,9 +261,9 @@ async fn delete_key(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn counter(reader: Reader, Named(name): Named) -> Result<Json<CounterView>, Failure> {
+async fn counter(reader: Reader, PathParams(name): PathParams) -> Result<Json<CounterView>, Failure> {
     let entry = entry_of(&reader, &name, Kind::Counter).await?;
-    Ok(Json(CounterView { name, value: sum(Some(&entry)) }))
+    Ok(Json(CounterView { name, value: counter_value(Some(&entry)) }))
 }
 
 /// Adds to a counter.
@@ -269,14 +278,14 @@ async fn counter(reader: Reader, Named(name): Named) -> Result<Json<CounterView>
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn increment(
-    Attributed(node): Attributed,
-    Named(name): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(name): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
     problem::Body(CounterBody { by }): problem::Body<CounterBody>,
 ) -> Result<Response, Failure> {
-    let (written, acks) = write(&node, &name, Checked::Increment(by), wanted.into(), query).await?;
-    Ok(answer(acks, Json(CounterView { name, value: sum(written.1.as_ref()) })))
+    let (written, acks) = write(&node, &name, ValidatedChange::Increment(by), wanted.into(), query).await?;
+    Ok(answer(acks, Json(CounterView { name, value: counter_value(written.1.as_ref()) })))
 }
 
 /// Reads a set.
@@ -287,9 +296,9 @@ async fn increment(
     (status = 404, description = "The key does not exist"),
     (status = 409, description = "The key has another kind"),
 ))]
-async fn set(reader: Reader, Named(name): Named) -> Result<Json<exact::SetView>, Failure> {
+async fn set(reader: Reader, PathParams(name): PathParams) -> Result<Json<exact::SetView>, Failure> {
     let entry = entry_of(&reader, &name, Kind::Set).await?;
-    let elements = listed(&entry.value).expect("a set's value is the list of its elements");
+    let elements = parse_array(&entry.value).expect("a set's value is the list of its elements");
     Ok(Json(exact::SetView { name, elements }))
 }
 
@@ -305,15 +314,15 @@ async fn set(reader: Reader, Named(name): Named) -> Result<Json<exact::SetView>,
     (status = 412, description = "The precondition failed; `current` contains the current entry"),
 ))]
 async fn change_set(
-    Attributed(node): Attributed,
-    Named(name): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(name): PathParams,
     wanted: WritePrecondition,
     QueryString(query): QueryString<WriteQuery>,
     problem::Body(change): problem::Body<exact::SetChange>,
 ) -> Result<Response, Failure> {
     let change = match change {
-        exact::SetChange::Add(element) => Checked::Add(stored(&element)?),
-        exact::SetChange::Remove(element) => Checked::Remove(stored(&element)?),
+        exact::SetChange::Add(element) => ValidatedChange::Add(to_store_value(&element)?),
+        exact::SetChange::Remove(element) => ValidatedChange::Remove(to_store_value(&element)?),
     };
     let (written, acks) = write(&node, &name, change, wanted.into(), query).await?;
     Ok(answer(acks, Json(SetChanged { name, changed: written.0 })))
@@ -328,22 +337,22 @@ async fn change_set(
 ))]
 async fn seen(
     State(node): State<NodeHandle>,
-    Named((writer, generation)): Named<(NodeId, u64)>,
+    PathParams((writer, generation)): PathParams<(NodeId, u64)>,
 ) -> Result<Json<SeenView>, Failure> {
-    Ok(Json(peers::seen_here(&node, writer, Generation(generation)).await?))
+    Ok(Json(peers::local_seen_sequence(&node, writer, Generation(generation)).await?))
 }
 
-fn listed(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {
+fn parse_array(value: &exact::Json) -> serde_json::Result<Vec<exact::Json>> {
     serde_json::from_str(value.0.get())
 }
 
-pub(super) fn stored(value: &exact::Json) -> Result<Value, ChangeError> {
+pub(super) fn to_store_value(value: &exact::Json) -> Result<Value, ChangeError> {
     Ok(Value::raw(&value.0)?)
 }
 
 /// Returns the value of a counter. A counter without an entry, such as a deleted one that was incremented by
 /// zero, has the value 0.
-fn sum(entry: Option<&Entry>) -> i64 {
+fn counter_value(entry: Option<&Entry>) -> i64 {
     entry.map_or(0, |entry| serde_json::from_str(entry.value.0.get()).expect("a counter's value is its sum"))
 }
 

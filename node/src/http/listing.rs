@@ -28,7 +28,7 @@ pub(super) fn respond_in_chunks(mut chunks: impl Iterator<Item = Vec<u8>> + Send
         None => Body::from(first),
         Some(second) => {
             let all = [first, second].into_iter().chain(chunks);
-            Body::from_stream(json::yielding(all).map(Ok::<_, Infallible>))
+            Body::from_stream(json::yielding_stream(all).map(Ok::<_, Infallible>))
         }
     };
     ([(header::CONTENT_TYPE, "application/json")], body).into_response()

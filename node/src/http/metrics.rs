@@ -39,7 +39,7 @@ fn render(
     requests: &Requests,
     log_lines_dropped: Option<u64>,
 ) -> prometheus::Result<String> {
-    let page = Page(Registry::new());
+    let page = ResponseRegistry(Registry::new());
     let engine = &driver.engine;
     let stats = driver.stats();
     let directions = |tally: fn(Tally) -> u64| {
@@ -168,8 +168,12 @@ fn render(
             lost,
         )?;
     }
-    page.gauge("followers", "Watchers and dashboards subscribed to this node.", driver.listener.followers())?;
-    let behind = driver.listener.most_behind();
+    page.gauge(
+        "followers",
+        "Watchers and dashboards subscribed to this node.",
+        driver.listener.subscriber_count(),
+    )?;
+    let behind = driver.listener.largest_backlog();
     page.gauge("followers_behind", "Largest number of changes queued for one watcher or dashboard.", behind)?;
     page.0.register(Box::new(requests.collector()))?;
     page.histogram(&driver.listener.timings.propagation)?;
@@ -195,9 +199,9 @@ fn render(
 }
 
 /// The registry for one response.
-struct Page(Registry);
+struct ResponseRegistry(Registry);
 
-impl Page {
+impl ResponseRegistry {
     /// Adds the store's limits and its usage of them.
     fn capacity(&self, driver: &StoreDriver) -> prometheus::Result<()> {
         let capacity = &driver.capacity;

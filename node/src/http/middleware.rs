@@ -4,7 +4,7 @@
 use super::access::{Access, ClientKind};
 use super::admission::Admission;
 use super::authentication::Authenticator;
-use super::authorization::{Permissions, Reach};
+use super::authorization::{AffectedKeys, Permissions};
 use super::guard::{Decision, Guard, Obstacle};
 use super::normalize::is_preflight;
 use super::page;
@@ -16,7 +16,7 @@ use super::routes::{API_BASE, RouteTable};
 use crate::client;
 use crate::handle::NodeHandle;
 use crate::read::admit_response;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::trust::{Invalidated, KEY, ended, while_valid};
 use axum::body::{Body, HttpBody};
 use axum::extract::{DefaultBodyLimit, FromRequestParts, RawPathParams, Request, State};
@@ -71,7 +71,7 @@ pub(super) async fn handle(State(state): State<Arc<Middleware>>, request: Reques
         Err(refusal) => state.respond_to_refused(refusal, policy, request, next).await,
     };
     add_common_headers(&mut response);
-    state.requests.note(remote, &method, &uri, response.status(), started.elapsed());
+    state.requests.record(remote, &method, &uri, response.status(), started.elapsed());
     response
 }
 
@@ -79,14 +79,18 @@ impl Middleware {
     async fn decide(&self, request: &mut Parts, policy: Policy) -> Result<Decision, Refusal> {
         let key;
         let reach = match policy.scope {
-            ScopeRule::Filtered => Reach::Filtered,
-            ScopeRule::Refused => Reach::Unlimited,
+            ScopeRule::Filtered => AffectedKeys::Filtered,
+            ScopeRule::Refused => AffectedKeys::Unlimited,
             ScopeRule::PathKey => {
                 key = path_key(request).await;
-                key.as_deref().map_or(Reach::Unlimited, Reach::Key)
+                key.as_deref().map_or(AffectedKeys::Unlimited, AffectedKeys::Key)
             }
         };
-        let sync = if is_preflight(&request.method, &request.headers) { Need::Nothing } else { policy.sync };
+        let sync = if is_preflight(&request.method, &request.headers) {
+            SyncRequirement::Nothing
+        } else {
+            policy.sync
+        };
         let guard =
             Guard { access: &self.access, authenticator: &self.authenticator, node: self.node.as_ref() };
         guard.admit(request, policy.clients, reach, sync).await
@@ -126,7 +130,7 @@ impl Middleware {
             self.reject(refusal.clone().into())
         };
         // A browser client may read why its credential was rejected.
-        if refusal.is_of_credential()
+        if refusal.is_credential_error()
             && let Some(origin) = origin
         {
             allow_origin(&mut response, origin);
@@ -185,7 +189,7 @@ async fn run_handler(
     let is_read = request.method().is_safe();
     let (mut head, body) = request.into_parts();
     head.extensions.insert(permissions);
-    let (body, has_arrived) = arrival(body);
+    let (body, has_arrived) = track_body_completion(body);
     let mut response = pin!(with_timeout(next.run(Request::from_parts(head, body)), &has_arrived));
     if is_read {
         return while_valid(credential.as_ref(), response).await;
@@ -226,7 +230,7 @@ fn add_common_headers(response: &mut Response) {
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache"));
     let server = HeaderValue::from_static(concat!("rumormill/", env!("CARGO_PKG_VERSION")));
     headers.insert(header::SERVER, server);
-    page::protect(headers);
+    page::add_security_headers(headers);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
 }
 
@@ -253,7 +257,7 @@ async fn with_timeout(answer: impl Future<Output = Response>, arrival: &AtomicBo
 }
 
 /// Wraps a request body, and returns a flag that is set once the body has been received completely.
-fn arrival(body: Body) -> (Body, Arc<AtomicBool>) {
+fn track_body_completion(body: Body) -> (Body, Arc<AtomicBool>) {
     let is_complete = Arc::new(AtomicBool::new(body.is_end_stream()));
     if body.is_end_stream() {
         return (body, is_complete);
@@ -282,12 +286,12 @@ fn wrong_node(headers: &HeaderMap, node: Option<&NodeHandle>) -> Option<Failure>
 /// Responds to a CORS preflight. An allowed origin may use any method and header.
 fn preflight(request: &HeaderMap) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
-    for (asked, allowed) in [
+    for (requested, allowed) in [
         (header::ACCESS_CONTROL_REQUEST_METHOD, header::ACCESS_CONTROL_ALLOW_METHODS),
         (header::ACCESS_CONTROL_REQUEST_HEADERS, header::ACCESS_CONTROL_ALLOW_HEADERS),
     ] {
-        if let Some(asked) = request.get(asked) {
-            response.headers_mut().insert(allowed, asked.clone());
+        if let Some(requested) = request.get(requested) {
+            response.headers_mut().insert(allowed, requested.clone());
         }
     }
     response.headers_mut().insert(header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_AGE_S);

@@ -67,7 +67,7 @@ pub(crate) use services::requester;
 
 use crate::handle::NodeHandle;
 use crate::runtime::driver::Acceptor;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::extract::Request;
 use axum::handler::Handler;
 use axum::http::{Method, StatusCode, Uri};
@@ -95,8 +95,8 @@ pub(crate) fn router(
 ) -> App {
     let requests = Requests::new();
     let metrics = metrics::metrics.layer((Extension(requests.clone()), Extension(adapter_metrics)));
-    let (handlers, table) = openapi::described(api::routes)
-        .get("/metrics", metrics, Policy::new(Role::Metrics, ScopeRule::Refused, Need::Nothing))
+    let (handlers, table) = openapi::with_openapi_route(api::routes)
+        .get("/metrics", metrics, Policy::new(Role::Metrics, ScopeRule::Refused, SyncRequirement::Nothing))
         .get("/healthz", api::healthz, Policy::PROBE)
         .get("/readyz", readiness::readyz, Policy::PROBE)
         .merge(observe::routes())

@@ -7,8 +7,8 @@
 use super::authentication::Authenticator;
 use super::authorization::Permissions;
 use super::fragments::send_in_fragments;
-use super::keys::{entry_of, stored};
-use super::pending_queries::{Finished, PendingQueries};
+use super::keys::{entry_of, to_store_value};
+use super::pending_queries::{PendingQueries, QueryResult};
 use super::policy::{Policy, ScopeRule};
 use super::problem::{Failure, problem};
 use super::quota::{Permit, Quota};
@@ -21,9 +21,9 @@ use crate::observability::events::Start;
 use crate::observability::subscription::Subscription;
 use crate::read::{Interrupted, Reader, Scan};
 use crate::runtime::convert;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::runtime::store_driver::status;
-use crate::write::{ChangeError, Checked, Condition};
+use crate::write::{ChangeError, Condition, ValidatedChange};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -83,7 +83,11 @@ const SUBPROTOCOLS: &[&str] = &[OBSERVE_SUBPROTOCOL];
 static SLOTS: LazyLock<Arc<Quota>> = LazyLock::new(|| Quota::new(OBSERVERS_MAX));
 
 pub(super) fn routes() -> Routes {
-    Routes::new().get(OBSERVE_PATH, observe, Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+    Routes::new().get(
+        OBSERVE_PATH,
+        observe,
+        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations),
+    )
 }
 
 async fn observe(
@@ -98,7 +102,7 @@ async fn observe(
         return Err(problem(StatusCode::SERVICE_UNAVAILABLE, "busy", "Too many observers", detail));
     };
     let remote = upgrade.remote();
-    let badge = permissions.can_join().then(|| authenticator.badge());
+    let badge = permissions.can_join().then(|| authenticator.issue_badge());
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
         .write_buffer_size(BUFFER_BYTES)
@@ -190,12 +194,12 @@ struct Observer {
     /// The member list as last sent to the observer.
     members: BTreeMap<NodeId, MemberView>,
     /// Whether a member has appeared or changed since failover tokens were last sent.
-    has_new: bool,
+    has_member_changes: bool,
     /// The members for which the observer has a failover token.
-    passed: BTreeSet<NodeId>,
-    updated: Instant,
+    members_with_token: BTreeSet<NodeId>,
+    updated_at: Instant,
     /// The time of the oldest unanswered ping.
-    asked: Option<Instant>,
+    unanswered_ping_at: Option<Instant>,
     queries: PendingQueries,
 }
 
@@ -231,16 +235,16 @@ impl Observer {
             trace,
             fact_count,
             members: BTreeMap::new(),
-            has_new: false,
-            passed: BTreeSet::new(),
-            updated: Instant::now(),
-            asked: None,
+            has_member_changes: false,
+            members_with_token: BTreeSet::new(),
+            updated_at: Instant::now(),
+            unanswered_ping_at: None,
             queries: PendingQueries::new(reader),
         })
     }
 
     async fn run(&mut self, badge: Option<String>) -> Result<Never, CloseReason> {
-        if self.permissions.is_new
+        if self.permissions.is_token_new
             && let Some(token) = self.permissions.token.clone()
         {
             self.send_message(&ServerMessage::Token { token, at: None }).await?;
@@ -263,20 +267,20 @@ impl Observer {
                 _ = ping.tick() => {
                     // A pong may have arrived while a long update was being sent.
                     if let Some(message) = self.socket.next().now_or_never() {
-                        self.asked = None;
+                        self.unanswered_ping_at = None;
                         self.receive(message).await?;
                     }
-                    if self.asked.is_some_and(|asked| asked.elapsed() >= SILENCE_MAX) {
+                    if self.unanswered_ping_at.is_some_and(|unanswered_ping_at| unanswered_ping_at.elapsed() >= SILENCE_MAX) {
                         return Err(CloseReason::Silent);
                     }
-                    self.asked.get_or_insert_with(Instant::now);
+                    self.unanswered_ping_at.get_or_insert_with(Instant::now);
                     self.send(Message::Ping(Bytes::new())).await?;
                 }
                 message = self.socket.next() => {
-                    self.asked = None;
+                    self.unanswered_ping_at = None;
                     self.receive(message).await?;
                 }
-                Some(Finished { message, turn }) = self.queries.next() => {
+                Some(QueryResult { message, turn }) = self.queries.next() => {
                     self.send(text(message)).await?;
                     drop(turn);
                 }
@@ -286,10 +290,10 @@ impl Observer {
     }
 
     async fn update(&mut self) -> Result<(), CloseReason> {
-        if !self.subscription.changes().is_any && self.updated.elapsed() < HEARTBEAT {
+        if !self.subscription.changes().has_events && self.updated_at.elapsed() < HEARTBEAT {
             return Ok(());
         }
-        self.updated = Instant::now();
+        self.updated_at = Instant::now();
         loop {
             let mut entries = Vec::new();
             let mut gone = Vec::new();
@@ -342,8 +346,8 @@ impl Observer {
                 before.address == member.address && before.status.is_active() == is_active
             };
             if !before.is_some_and(is_same) {
-                self.passed.remove(&member.id);
-                self.has_new = true;
+                self.members_with_token.remove(&member.id);
+                self.has_member_changes = true;
             }
         }
         Ok(overview)
@@ -355,22 +359,24 @@ impl Observer {
     /// Only members on this machine qualify. Remote members reject tokens over plain HTTP, where an
     /// eavesdropper could read them.
     async fn send_failover_tokens(&mut self) -> Result<(), CloseReason> {
-        if !self.has_new {
+        if !self.has_member_changes {
             return Ok(());
         }
         let Some(token) = &self.permissions.token else { return Ok(()) };
-        self.has_new = false;
+        self.has_member_changes = false;
         let others = self.members.values().filter(|member| {
             let address = member.address.as_deref().and_then(|address| Address::new(address).ok());
-            let is_other = member.id != *self.node.id() && !self.passed.contains(&member.id);
+            let is_other = member.id != *self.node.id() && !self.members_with_token.contains(&member.id);
             is_other && member.status.is_active() && address.is_some_and(|at| is_loopback(at.host()))
         });
         let passes: Vec<(NodeId, String)> = others
-            .take(PASSES_MAX - self.passed.len())
-            .filter_map(|member| Some((member.id.clone(), self.authenticator.pass(token, &member.id)?)))
+            .take(PASSES_MAX - self.members_with_token.len())
+            .filter_map(|member| {
+                Some((member.id.clone(), self.authenticator.issue_failover_token(token, &member.id)?))
+            })
             .collect();
         for (id, token) in passes {
-            self.passed.insert(id.clone());
+            self.members_with_token.insert(id.clone());
             self.send_message(&ServerMessage::Token { token, at: Some(id) }).await?;
         }
         Ok(())
@@ -441,7 +447,7 @@ impl Observer {
                         _ if let Err(refusal) = self.permissions.check_command(&command) => {
                             Reply::Refused(refusal.detail())
                         }
-                        _ if is_late(&self.node, deadline_us).await => {
+                        _ if is_past_deadline(&self.node, deadline_us).await => {
                             Reply::Refused("the request arrived after its deadline".to_owned())
                         }
                         _ if ttl_ms.is_some() && !matches!(command, Command::Set { .. }) => {
@@ -464,7 +470,10 @@ impl Observer {
                                 .spawn(id, &at, |_| peers::configure(reader, at.clone(), changes, role));
                             return Ok(());
                         }
-                        ask => answer(&self.node, &self.reader, ask, ttl_ms.map(Duration::from_millis)).await,
+                        ask => {
+                            execute_write(&self.node, &self.reader, ask, ttl_ms.map(Duration::from_millis))
+                                .await
+                        }
                     };
                     // An observer that has the response to a write also knows the write's identity.
                     self.send_facts().await?;
@@ -490,7 +499,7 @@ impl Observer {
         }
         let at = request.at.clone();
         let reader = self.reader.clone();
-        self.queries.spawn(id, &at, |_| peers::applied(reader, request));
+        self.queries.spawn(id, &at, |_| peers::query_write_arrival(reader, request));
         Ok(())
     }
 
@@ -527,17 +536,17 @@ fn too_many_queries() -> Reply {
 }
 
 /// Returns `true` if the deadline has passed on the clock that the node reports to observers.
-async fn is_late(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
+async fn is_past_deadline(node: &NodeHandle, deadline_us: Option<u64>) -> bool {
     let Some(deadline_us) = deadline_us else { return false };
     let now = node.call(|driver| driver.engine.state().unix(driver.now())).await;
     now.is_ok_and(|now| now.as_micros() > deadline_us)
 }
 
 /// Executes an observer's write command.
-async fn answer(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Duration>) -> Reply {
+async fn execute_write(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Duration>) -> Reply {
     let key = ask.key();
     let kind = ask.kind();
-    let written = async { node.change_checked(key, checked(&ask, ttl)?, Condition::Always).await };
+    let written = async { node.change_checked(key, validate_command(&ask, ttl)?, Condition::Always).await };
     let changed = match written.await {
         Ok((changed, _)) => changed,
         Err(why) => return Reply::Refused(why.to_string()),
@@ -549,14 +558,14 @@ async fn answer(node: &NodeHandle, reader: &Reader, ask: Command, ttl: Option<Du
     entry.map_or(Reply::Gone { changed }, Reply::Done)
 }
 
-fn checked(ask: &Command, ttl: Option<Duration>) -> Result<Checked, ChangeError> {
+fn validate_command(ask: &Command, ttl: Option<Duration>) -> Result<ValidatedChange, ChangeError> {
     Ok(match ask {
-        Command::Set { value, .. } => Checked::set(stored(value)?, ttl)?,
-        Command::Put { value, .. } => Checked::Put(stored(value)?),
-        Command::Add { element, .. } => Checked::Add(stored(element)?),
-        Command::Remove { element, .. } => Checked::Remove(stored(element)?),
-        Command::Delete { .. } => Checked::Delete,
-        Command::Increment { by, .. } => Checked::Increment(*by),
+        Command::Set { value, .. } => ValidatedChange::set(to_store_value(value)?, ttl)?,
+        Command::Put { value, .. } => ValidatedChange::Put(to_store_value(value)?),
+        Command::Add { element, .. } => ValidatedChange::Add(to_store_value(element)?),
+        Command::Remove { element, .. } => ValidatedChange::Remove(to_store_value(element)?),
+        Command::Delete { .. } => ValidatedChange::Delete,
+        Command::Increment { by, .. } => ValidatedChange::Increment(*by),
         Command::Query { .. } | Command::Configure { .. } => {
             unreachable!("the caller handles these commands")
         }
@@ -593,12 +602,12 @@ mod tests {
         tokio::time::pause();
         // The client does not read, so it sends no pongs.
         tokio::time::sleep(SILENCE_MAX + 2 * PING_INTERVAL).await;
-        let mut told = Vec::new();
-        socket.into_inner().read_to_end(&mut told).await.expect("the node closes the connection");
+        let mut received = Vec::new();
+        socket.into_inner().read_to_end(&mut received).await.expect("the node closes the connection");
         assert!(
-            told.ends_with(CloseReason::Silent.as_str().as_bytes()),
+            received.ends_with(CloseReason::Silent.as_str().as_bytes()),
             "{}",
-            String::from_utf8_lossy(&told)
+            String::from_utf8_lossy(&received)
         );
     }
 }

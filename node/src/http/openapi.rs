@@ -44,24 +44,24 @@ struct Document;
 
 /// Returns the routes together with the route for their OpenAPI document. The document is generated per request,
 /// because it is rarely fetched and caching it would use memory in every node.
-pub(super) fn described(routes: fn() -> Routes) -> Routes {
+pub(super) fn with_openapi_route(routes: fn() -> Routes) -> Routes {
     let serve = async move || {
         let document = Document::openapi().merge_from(routes().into_openapi());
         let mut document = serde_json::to_value(document).expect("the document always encodes");
-        complete(&mut document);
+        complete_document(&mut document);
         Json(document)
     };
     routes().get(&format!("{API_BASE}/openapi.json"), serve, Policy::PUBLIC)
 }
 
 /// Adds the parts of the document that the route annotations omit.
-fn complete(document: &mut Value) {
+fn complete_document(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     extend::<ProblemExtension>(schemas, &[Problem::name()]);
     extend::<StatusExtension>(schemas, &[StatusView::name()]);
     extend::<IncidentExtension>(schemas, &[IncidentView::name()]);
     extend::<EntryExtension>(schemas, &[EntryView::name(), SetBody::name()]);
-    document["components"]["schemas"][Configuration::name().as_ref()] = config::described();
+    document["components"]["schemas"][Configuration::name().as_ref()] = config::tuning_schema();
     document["components"]["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     document["security"] = json!([{}, { "token": [] }]);
     let Some(paths) = document["paths"].as_object_mut() else { return };

@@ -10,21 +10,21 @@ const NAME_BYTES_MAX: usize = 253;
 /// The host of a URL: an IP address, or a lowercase name without a trailing dot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Host {
-    Number(IpAddr),
+    Ip(IpAddr),
     Name(String),
 }
 
 impl Host {
     /// Parses `host` or `host:port` from a `Host` header or a URL.
-    pub(super) fn with_port(text: &str) -> Option<(Self, Option<u16>)> {
+    pub(super) fn parse_with_port(text: &str) -> Option<(Self, Option<u16>)> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => {
-                let (number, port) = rest.split_once(']')?;
-                (Self::Number(number.parse::<Ipv6Addr>().ok()?.into()), port)
+                let (ip, port) = rest.split_once(']')?;
+                (Self::Ip(ip.parse::<Ipv6Addr>().ok()?.into()), port)
             }
             None => {
                 let (host, port) = text.split_at(text.find(':').unwrap_or(text.len()));
-                (Self::name(host)?, port)
+                (Self::parse(host)?, port)
             }
         };
         let port = match port {
@@ -40,19 +40,19 @@ impl Host {
         Some((host, port))
     }
 
-    fn name(text: &str) -> Option<Self> {
+    fn parse(text: &str) -> Option<Self> {
         let text = text.strip_suffix('.').unwrap_or(text);
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         if !(1..=NAME_BYTES_MAX).contains(&text.len()) || !text.bytes().all(is_name) {
             return None;
         }
-        Some(text.parse().map_or_else(|_| Self::Name(text.to_ascii_lowercase()), Self::Number))
+        Some(text.parse().map_or_else(|_| Self::Name(text.to_ascii_lowercase()), Self::Ip))
     }
 
     /// Returns `true` for a loopback address or `localhost`.
     pub(super) fn is_loopback(&self) -> bool {
         match self {
-            Self::Number(number) => number.to_canonical().is_loopback(),
+            Self::Ip(ip) => ip.to_canonical().is_loopback(),
             Self::Name(name) => name == "localhost",
         }
     }
@@ -61,8 +61,8 @@ impl Host {
 impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Number(IpAddr::V6(number)) => write!(f, "[{number}]"),
-            Self::Number(number) => number.fmt(f),
+            Self::Ip(IpAddr::V6(ip)) => write!(f, "[{ip}]"),
+            Self::Ip(ip) => ip.fmt(f),
             Self::Name(name) => f.write_str(name),
         }
     }
@@ -88,12 +88,12 @@ impl Origin {
     /// Returns the origin of the dashboard that the node with this gossip address serves.
     pub(crate) fn of_node(address: &str) -> Option<Self> {
         let (scheme, rest) = address.split_once("://")?;
-        let place = rest.split(['/', '#', '?']).next()?;
-        Self::new(scheme == "wss", place)
+        let authority = rest.split(['/', '#', '?']).next()?;
+        Self::new(scheme == "wss", authority)
     }
 
-    fn new(is_secure: bool, place: &str) -> Option<Self> {
-        let (host, port) = Host::with_port(place)?;
+    fn new(is_secure: bool, authority: &str) -> Option<Self> {
+        let (host, port) = Host::parse_with_port(authority)?;
         Some(Self { is_secure, host, port: port.unwrap_or(default_port(is_secure)) })
     }
 }
@@ -106,14 +106,14 @@ impl FromStr for Origin {
     type Err = InvalidOrigin;
 
     fn from_str(text: &str) -> Result<Self, InvalidOrigin> {
-        let (scheme, place) = text.split_once("://").unwrap_or_default();
+        let (scheme, authority) = text.split_once("://").unwrap_or_default();
         let is_secure = scheme.eq_ignore_ascii_case("https");
         let is_web = is_secure || scheme.eq_ignore_ascii_case("http");
         // Accept the trailing slash that a browser's address bar adds.
-        let place = place.strip_suffix('/').unwrap_or(place);
+        let authority = authority.strip_suffix('/').unwrap_or(authority);
         let why =
             "is not a valid origin: expected only a scheme, host and port, such as https://gossip.example";
-        let origin = if is_web { Self::new(is_secure, place) } else { None };
+        let origin = if is_web { Self::new(is_secure, authority) } else { None };
         origin.ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
     }
 }
@@ -135,7 +135,7 @@ impl FromStr for HostName {
     fn from_str(text: &str) -> Result<Self, InvalidOrigin> {
         let why =
             "is not a valid host name: expected a name without a scheme or port, such as gossip.example";
-        Host::name(text).map(Self).ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
+        Host::parse(text).map(Self).ok_or_else(|| InvalidOrigin { text: text.to_owned(), why })
     }
 }
 
@@ -175,6 +175,6 @@ mod tests {
         for text in ["", ".", "*", "http://a", "a:80", "a b", "b\u{fc}cher.example"] {
             assert!(text.parse::<HostName>().is_err(), "{text}");
         }
-        assert_eq!("127.0.0.1".parse::<HostName>(), Ok(HostName(Host::Number(IpAddr::from([127, 0, 0, 1])))));
+        assert_eq!("127.0.0.1".parse::<HostName>(), Ok(HostName(Host::Ip(IpAddr::from([127, 0, 0, 1])))));
     }
 }

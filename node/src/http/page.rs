@@ -54,7 +54,7 @@ impl Page {
     /// Responds to a request for a file.
     pub(crate) async fn serve(self, node: NodeId, path: &str, request: &HeaderMap) -> Response {
         let name = if path == "/" { INDEX } else { path.strip_prefix('/').unwrap_or_default() }.to_owned();
-        let codings = accepted(request);
+        let codings = accepted_encodings(request);
         // Disk reads can block, so they must not run on the node's thread.
         let found =
             tokio::task::spawn_blocking(move || self.find(&name, &codings, &node).map(|file| (name, file)));
@@ -91,17 +91,17 @@ impl Page {
         node: &NodeId,
     ) -> Option<(Option<&'static str>, Bytes)> {
         if name == INDEX {
-            let page = self.plain(INDEX).unwrap_or(Bytes::from_static(NO_PAGE));
-            return Some((None, marked(&page, node)));
+            let page = self.read_uncompressed(INDEX).unwrap_or(Bytes::from_static(NO_PAGE));
+            return Some((None, with_node_meta_tag(&page, node)));
         }
         let mut packed =
             codings.iter().map(|(coding, end)| (Some(*coding), self.read(&format!("{name}{end}"))));
         let packed = packed.find_map(|(coding, content)| Some((coding, content?)));
-        packed.or_else(|| Some((None, self.plain(name)?)))
+        packed.or_else(|| Some((None, self.read_uncompressed(name)?)))
     }
 
     /// Returns the uncompressed content of a file.
-    fn plain(&self, name: &str) -> Option<Bytes> {
+    fn read_uncompressed(&self, name: &str) -> Option<Bytes> {
         self.read(name).or_else(|| {
             let packed = self.read(&format!("{name}.br"))?;
             let mut plain = Vec::new();
@@ -130,7 +130,7 @@ impl Page {
 }
 
 /// Adds headers that forbid framing and MIME sniffing.
-pub(super) fn protect(headers: &mut HeaderMap) {
+pub(super) fn add_security_headers(headers: &mut HeaderMap) {
     headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("frame-ancestors 'none'"));
     // Fallback for browsers that do not support `frame-ancestors`.
     headers.insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
@@ -148,24 +148,24 @@ fn read_within(folder: &Path, name: &str) -> io::Result<Vec<u8>> {
 }
 
 /// Inserts a `meta` tag with the serving node's name into the page.
-fn marked(page: &[u8], node: &NodeId) -> Bytes {
+fn with_node_meta_tag(page: &[u8], node: &NodeId) -> Bytes {
     const HEAD: &[u8] = b"<head>";
     let Some(at) = page.windows(HEAD.len()).position(|text| text.eq_ignore_ascii_case(HEAD)) else {
         return Bytes::copy_from_slice(page);
     };
     let (before, after) = page.split_at(at + HEAD.len());
-    let mark = format!("<meta name=\"rumormill-node\" content=\"{}\">", escaped(node.as_str()));
+    let mark = format!("<meta name=\"rumormill-node\" content=\"{}\">", escape_html(node.as_str()));
     [before, mark.as_bytes(), after].concat().into()
 }
 
-fn escaped(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
 }
 
 /// Returns the codings that the client prefers to `identity`, most preferred first (RFC 9110, section
 /// 12.5.3).
-fn accepted(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
-    let wanted: Vec<(String, f32)> = words(request, header::ACCEPT_ENCODING)
+fn accepted_encodings(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
+    let wanted: Vec<(String, f32)> = header_items(request, header::ACCEPT_ENCODING)
         .map(|word| {
             let (name, weight) = word.split_once(';').unwrap_or((word, "q=1"));
             let weight = weight.trim().strip_prefix(['q', 'Q']).and_then(|weight| weight.strip_prefix('='));
@@ -186,11 +186,12 @@ fn accepted(request: &HeaderMap) -> Vec<(&'static str, &'static str)> {
 
 /// Returns `true` if `If-None-Match` matches `tag` (RFC 9110, section 13.1.2).
 fn is_cached(request: &HeaderMap, tag: &str) -> bool {
-    words(request, header::IF_NONE_MATCH).any(|known| known == "*" || known.trim_start_matches("W/") == tag)
+    header_items(request, header::IF_NONE_MATCH)
+        .any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }
 
 /// Returns the items of a comma-separated header.
-fn words(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+fn header_items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).map(str::trim)
 }

@@ -22,29 +22,29 @@ static REMOTE_BUILDERS: Semaphore = Semaphore::const_new(2 * REMOTE_REPLIES_MAX)
 
 pub(super) struct PendingQueries {
     reader: Reader,
-    tasks: JoinSet<Finished>,
+    tasks: JoinSet<QueryResult>,
     local_replies: Arc<Semaphore>,
     remote_replies: Arc<Semaphore>,
 }
 
 /// The result of a query.
-pub(super) struct Finished {
+pub(super) struct QueryResult {
     /// The encoded reply.
     pub(super) message: Bytes,
     /// The caller keeps this until it has sent the reply.
-    pub(super) turn: Turn,
+    pub(super) turn: ReplySlot,
 }
 
 /// A query's place in the queue for large replies. It is released when the last clone is dropped.
 #[derive(Clone)]
-pub(super) struct Turn {
+pub(super) struct ReplySlot {
     replies: Arc<Semaphore>,
     permit: Arc<OnceLock<OwnedSemaphorePermit>>,
     builders: &'static Semaphore,
     builder_permit: Arc<Mutex<Option<SemaphorePermit<'static>>>>,
 }
 
-impl Turn {
+impl ReplySlot {
     /// Waits until the query may read a large result. A query calls this at most once.
     pub(super) async fn wait(&self) {
         let permit = self.replies.clone().acquire_owned().await.expect("the semaphore is never closed");
@@ -72,12 +72,12 @@ impl PendingQueries {
     }
 
     /// Starts the query `id` to the member `at`.
-    pub(super) fn spawn<F>(&mut self, id: u64, at: &NodeId, start: impl FnOnce(Turn) -> F)
+    pub(super) fn spawn<F>(&mut self, id: u64, at: &NodeId, start: impl FnOnce(ReplySlot) -> F)
     where
         F: Future<Output = Reply> + Send + 'static,
     {
         let is_local = at == self.reader.node().id();
-        let turn = Turn {
+        let turn = ReplySlot {
             replies: if is_local { self.local_replies.clone() } else { self.remote_replies.clone() },
             permit: Arc::default(),
             builders: if is_local { &LOCAL_BUILDERS } else { &REMOTE_BUILDERS },
@@ -88,12 +88,12 @@ impl PendingQueries {
         self.tasks.spawn(async move {
             let message = encode_within_budget(id, query.await, &reader);
             turn.set_builder_permit(None);
-            Finished { message, turn }
+            QueryResult { message, turn }
         });
     }
 
     /// Waits for a query to finish. Returns `None` if none is in progress.
-    pub(super) async fn next(&mut self) -> Option<Finished> {
+    pub(super) async fn next(&mut self) -> Option<QueryResult> {
         self.tasks.join_next().await?.ok()
     }
 }
@@ -124,7 +124,7 @@ mod tests {
         for (member, limit) in [("own", LOCAL_REPLIES_MAX), ("other", REMOTE_REPLIES_MAX)] {
             let mut queries = PendingQueries::new(Reader::unrestricted(&node));
             for number in 0..64 {
-                queries.spawn(number, &id(member), async |turn: Turn| {
+                queries.spawn(number, &id(member), async |turn: ReplySlot| {
                     turn.wait().await;
                     Reply::Gone { changed: false }
                 });

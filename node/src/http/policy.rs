@@ -1,7 +1,7 @@
 //! The conditions under which a route serves a request. `routes` attaches a policy to each route, and `guard`
 //! enforces it.
 
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use rumormill_api::Role;
 
 /// The conditions under which a route serves a request.
@@ -9,19 +9,19 @@ use rumormill_api::Role;
 pub(super) struct Policy {
     pub(super) clients: Clients,
     pub(super) scope: ScopeRule,
-    pub(super) sync: Need,
+    pub(super) sync: SyncRequirement,
 }
 
 impl Policy {
     /// The policy for content that is identical on all nodes and contains no secrets.
     pub(super) const PUBLIC: Self =
-        Self { clients: Clients::Anonymous, scope: ScopeRule::Filtered, sync: Need::Nothing };
+        Self { clients: Clients::Anonymous, scope: ScopeRule::Filtered, sync: SyncRequirement::Nothing };
 
     /// The policy for health probes.
     pub(super) const PROBE: Self = Self { clients: Clients::Any, ..Self::PUBLIC };
 
     /// Returns the policy of a route that requires at least `role`.
-    pub(super) const fn new(role: Role, scope: ScopeRule, sync: Need) -> Self {
+    pub(super) const fn new(role: Role, scope: ScopeRule, sync: SyncRequirement) -> Self {
         Self { clients: Clients::Role(role), scope, sync }
     }
 }

@@ -9,7 +9,7 @@ use super::routes::Routes;
 use crate::cluster::usable_instance;
 use crate::handle::NodeHandle;
 use crate::read::json;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::response::Response;
 use rumormill_api::{Catalog, InstanceView, Role};
@@ -20,7 +20,10 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().api(routes!(prometheus_targets), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+    Routes::new().api(
+        routes!(prometheus_targets),
+        Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready),
+    )
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

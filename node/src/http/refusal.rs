@@ -85,7 +85,7 @@ impl fmt::Display for Refusal {
 
 impl Refusal {
     /// Returns `true` if the request was rejected for its credentials rather than its origin.
-    pub(super) fn is_of_credential(&self) -> bool {
+    pub(super) fn is_credential_error(&self) -> bool {
         matches!(self, Self::Key | Self::Token(_) | Self::Code | Self::UnredeemedCode | Self::Plain)
     }
 

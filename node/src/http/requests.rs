@@ -30,7 +30,7 @@ impl Requests {
     }
 
     /// Records a response.
-    pub(super) fn note(
+    pub(super) fn record(
         &self,
         from: Option<SocketAddr>,
         method: &Method,

@@ -2,16 +2,16 @@
 
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
-use super::authorization::{Attributed, Permissions};
+use super::authorization::{AttributedHandle, Permissions};
 use super::policy::{Policy, ScopeRule};
-use super::problem::{Body, Failure, Named, QueryString, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, problem};
 use super::routes::Routes;
 use crate::handle::NodeHandle;
 use crate::read::{Interrupted, Reader};
 use crate::rollouts::RolloutError;
 use crate::rollouts::consumers::{ConsumerId, Declaration};
 use crate::rollouts::poll::PollError;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
@@ -24,12 +24,12 @@ use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    let filtered = Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready);
+    let filtered = Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready);
     // A client that may start or abort a rollout could overwrite its key anyway.
-    let write = Policy::new(Role::Write, ScopeRule::PathKey, Need::Ready);
+    let write = Policy::new(Role::Write, ScopeRule::PathKey, SyncRequirement::Ready);
     Routes::new()
         .api(routes!(list_rollouts), filtered)
-        .api(routes!(read_rollout), Policy::new(Role::Read, ScopeRule::PathKey, Need::Ready))
+        .api(routes!(read_rollout), Policy::new(Role::Read, ScopeRule::PathKey, SyncRequirement::Ready))
         .api(routes!(start_rollout), write)
         .api(routes!(abort_rollout), write)
         .api(routes!(poll_consumer), filtered)
@@ -94,7 +94,7 @@ async fn list_rollouts(reader: Reader) -> Result<Json<RolloutList>, Failure> {
     (status = 200, description = "The rollout", body = RolloutView),
     (status = 404, description = "This node knows no rollout of the key"),
 ))]
-async fn read_rollout(reader: Reader, Named(key): Named) -> Result<Json<RolloutView>, Failure> {
+async fn read_rollout(reader: Reader, PathParams(key): PathParams) -> Result<Json<RolloutView>, Failure> {
     respond(&reader, reader.node().rollout(&key).await?)
 }
 
@@ -110,8 +110,8 @@ async fn read_rollout(reader: Reader, Named(key): Named) -> Result<Json<RolloutV
 ))]
 async fn start_rollout(
     reader: Reader,
-    Attributed(node): Attributed,
-    Named(key): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(key): PathParams,
     Body(request): Body<RolloutRequest>,
 ) -> Result<Json<RolloutStart>, Failure> {
     respond(&reader, node.start_rollout(&key, request).await?)
@@ -129,8 +129,8 @@ async fn start_rollout(
     (status = 409, description = "The rollout has already ended"),
 ))]
 async fn abort_rollout(
-    Attributed(node): Attributed,
-    Named(key): Named,
+    AttributedHandle(node): AttributedHandle,
+    PathParams(key): PathParams,
     QueryString(AbortQuery { id }): QueryString<AbortQuery>,
 ) -> Result<Json<RolloutView>, Failure> {
     Ok(Json(node.abort_rollout(&key, id.as_deref()).await?))
@@ -150,7 +150,7 @@ async fn abort_rollout(
 async fn poll_consumer(
     reader: Reader,
     Extension(permissions): Extension<Permissions>,
-    Named(name): Named,
+    PathParams(name): PathParams,
     Body(body): Body<ConsumerBody>,
 ) -> Result<Json<ConsumerView>, Failure> {
     permissions.check_consumer(&body.service)?;
@@ -171,7 +171,7 @@ async fn poll_consumer(
 async fn remove_consumer(
     State(node): State<NodeHandle>,
     Extension(permissions): Extension<Permissions>,
-    Named(name): Named,
+    PathParams(name): PathParams,
 ) -> Result<StatusCode, Failure> {
     node.remove_consumer(ConsumerId { name, token: permissions.token_id().cloned() }).await?;
     Ok(StatusCode::NO_CONTENT)

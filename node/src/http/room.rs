@@ -44,7 +44,7 @@ impl Room {
         let seat = async move |Extension(authenticator): Extension<Authenticator>| {
             Json(Seat {
                 cluster: status.cluster,
-                badge: authenticator.badge(),
+                badge: authenticator.issue_badge(),
                 tuning: status.tuning,
                 nodes: count,
             })
@@ -60,7 +60,7 @@ impl Room {
         let file = async move |request: Request| {
             let (head, _) = request.into_parts();
             let mut response = files.serve(name, head.uri.path(), &head.headers).await;
-            page::protect(response.headers_mut());
+            page::add_security_headers(response.headers_mut());
             response
         };
         let router = Router::new()

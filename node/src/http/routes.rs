@@ -5,7 +5,7 @@
 
 use super::policy::{Clients, Policy, ScopeRule};
 use crate::handle::NodeHandle;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::Router;
 use axum::extract::MatchedPath;
 use axum::handler::Handler;
@@ -100,7 +100,7 @@ impl RouteTable {
         };
         let is_read = method == Method::GET;
         let role = if is_read { Role::Read } else { Role::Admin };
-        let mut policy = Policy::new(role, ScopeRule::Refused, Need::Ready);
+        let mut policy = Policy::new(role, ScopeRule::Refused, SyncRequirement::Ready);
         let mut same_resource = self.0.iter().filter(|route| api_resource(&route.pattern) == Some(resource));
         // A resource for key holders refuses tokens with any method.
         let is_similar =

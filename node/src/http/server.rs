@@ -6,7 +6,7 @@
 
 use super::admission::{Admission, Limits, Pools};
 use super::authentication::{self, KeySource};
-use super::backpressure::{Backlog, Paced, Tracked};
+use super::backpressure::{Backlog, BackpressureBody, FlushTrackingSocket};
 use super::normalize::normalize;
 use super::requests::Remote;
 use super::routes::RouteTable;
@@ -74,16 +74,16 @@ impl From<Router> for App {
 }
 
 /// Serves connections until `stop` resolves, then drains the requests in progress. TLS is available only if
-/// `lock` is given.
+/// `key_source` is given.
 pub(crate) async fn serve(
     listener: TcpListener,
     app: impl Into<App>,
-    lock: Option<KeySource>,
+    key_source: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
     let connections = connection_limit(CONNECTIONS_MAX);
     let limits = Limits { connections, token_connections: connections * 3 / 4 };
-    serve_up_to(limits, listener, app, lock, stop).await;
+    serve_up_to(limits, listener, app, key_source, stop).await;
 }
 
 /// Caps a listener's limit on admitted connections at a quarter of the open file limit.
@@ -100,7 +100,7 @@ pub(super) async fn serve_up_to(
     limits: Limits,
     listener: TcpListener,
     app: impl Into<App>,
-    lock: Option<KeySource>,
+    key_source: Option<KeySource>,
     stop: impl Future<Output = ()>,
 ) {
     let app = app.into();
@@ -117,14 +117,14 @@ pub(super) async fn serve_up_to(
         };
         match accepted {
             Ok((stream, remote)) => {
-                let admission = pools.enter();
+                let admission = pools.register_connection();
                 let app = app.clone();
                 let mut drain = drain.clone();
-                let lock = lock.clone();
+                let key_source = key_source.clone();
                 let turns = handshake_turns.clone();
                 connections.spawn(async move {
                     tokio::select! {
-                        () = connection(stream, Remote(remote), app, lock, &turns, &admission, &mut drain) => {}
+                        () = connection(stream, Remote(remote), app, key_source, &turns, &admission, &mut drain) => {}
                         () = admission.evicted() => debug!(%remote, "evicted an unauthenticated connection"),
                     }
                 });
@@ -148,7 +148,7 @@ async fn connection(
     stream: TcpStream,
     remote: Remote,
     app: App,
-    lock: Option<KeySource>,
+    key_source: Option<KeySource>,
     handshake_turns: &Mutex<()>,
     admission: &Admission,
     drain: &mut watch::Receiver<bool>,
@@ -157,7 +157,7 @@ async fn connection(
         stream.set_nodelay(true)?;
         #[cfg(target_os = "linux")]
         limit_send_queue(&stream);
-        authentication::open(stream, lock.as_ref(), handshake_turns).await
+        authentication::open(stream, key_source.as_ref(), handshake_turns).await
     };
     let opened = tokio::select! {
         opened = opening => opened,
@@ -170,7 +170,7 @@ async fn connection(
     let mut stream = TimeoutStream::new(stream);
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
     let backlog = Arc::new(Backlog::default());
-    let socket = Tracked { socket: Box::pin(stream), backlog: backlog.clone() };
+    let socket = FlushTrackingSocket { socket: Box::pin(stream), backlog: backlog.clone() };
     let begun = Notify::new();
     // A request holds a receiver until its handler has returned.
     let handlers = watch::Sender::new(());
@@ -188,7 +188,7 @@ async fn connection(
         async move {
             let _running = running;
             let Ok(response) = response.await;
-            Ok::<_, Infallible>(response.map(|body| Paced { body, backlog }))
+            Ok::<_, Infallible>(response.map(|body| BackpressureBody { body, backlog }))
         }
     });
     let serving = hyper::server::conn::http1::Builder::new()

@@ -3,14 +3,14 @@
 #![allow(unused_qualifications, reason = "the utoipa macro generates qualified paths")]
 
 use super::policy::{Policy, ScopeRule};
-use super::problem::{Body, Failure, Named, QueryString, no_such_service, problem};
+use super::problem::{Body, Failure, PathParams, QueryString, no_such_service, problem};
 use super::requests::Remote;
 use super::routes::Routes;
 use super::service_query::ServiceQuery;
 use crate::checks::policy::Requester;
 use crate::handle::NodeHandle;
 use crate::runtime::disk::FlushError;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use crate::services::registry::Registration;
 use crate::services::request::{CheckError, Registrant};
 use crate::services::{InstanceError, PublishError};
@@ -28,10 +28,10 @@ const SUGGESTED_MAX: usize = 8;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Seed))
-        .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
-        .api(routes!(heartbeat), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
-        .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, Need::Revocations))
+        .api(routes!(services), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Seed))
+        .api(routes!(publish), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
+        .api(routes!(heartbeat), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
+        .api(routes!(withdraw), Policy::new(Role::Write, ScopeRule::Refused, SyncRequirement::Revocations))
 }
 
 /// Lists the service instances of all members, with their health.
@@ -99,7 +99,7 @@ async fn publish(
 ))]
 async fn withdraw(
     State(node): State<NodeHandle>,
-    Named(id): Named,
+    PathParams(id): PathParams,
     headers: HeaderMap,
 ) -> Result<Response, Failure> {
     node.check_unreserved(&id)?;

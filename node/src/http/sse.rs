@@ -33,7 +33,7 @@ pub(super) fn respond_in_chunks(
 ) -> Response {
     let texts = stream::unfold(events, |mut events| async {
         let text = match timeout(KEEP_ALIVE_INTERVAL, events.next()).await {
-            Ok(chunks) => json::yielding(chunks?).boxed(),
+            Ok(chunks) => json::yielding_stream(chunks?).boxed(),
             Err(_) => stream::iter([b":\n\n".to_vec()]).boxed(),
         };
         Some((text, events))

@@ -7,7 +7,7 @@ use super::problem::{Failure, QueryString};
 use super::routes::Routes;
 use crate::client::query_value;
 use crate::read::{Interrupted, Reader};
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::Json;
 use rumormill_api::{FactList, Role};
 use rumormill_core::store::{Fact, FactRecord};
@@ -18,8 +18,8 @@ use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .api(routes!(trace), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
-        .api(routes!(facts), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+        .api(routes!(trace), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
+        .api(routes!(facts), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
 }
 
 /// The query parameters of the trace route.
@@ -102,11 +102,11 @@ async fn facts(
     reader: Reader,
     QueryString(query): QueryString<FactQuery>,
 ) -> Result<Json<FactList>, Failure> {
-    Ok(Json(matching(&reader, query).await?))
+    Ok(Json(matching_facts(&reader, query).await?))
 }
 
 /// Returns the node's retained facts that match a query.
-pub(super) async fn matching(reader: &Reader, query: FactQuery) -> Result<FactList, Interrupted> {
+pub(super) async fn matching_facts(reader: &Reader, query: FactQuery) -> Result<FactList, Interrupted> {
     reader
         .view(move |driver| {
             let store = driver.engine.state();

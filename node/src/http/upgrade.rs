@@ -29,7 +29,7 @@ pub(crate) struct Upgrade {
     request: Request,
     accept: String,
     /// The index of the selected subprotocol.
-    pub(crate) chosen: usize,
+    pub(crate) protocol_index: usize,
     protocol: &'static str,
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn upgrade(
             "no supported subprotocol was offered; supported: {supported}; offered: {offered}"
         )));
     };
-    Ok(Upgrade { accept, chosen, protocol: supported[chosen], request })
+    Ok(Upgrade { accept, protocol_index: chosen, protocol: supported[chosen], request })
 }
 
 impl Upgrade {
@@ -95,7 +95,7 @@ impl Upgrade {
 
     /// Returns the offered subprotocols. The list can also contain credentials, because browsers cannot set
     /// other headers on a WebSocket.
-    pub(super) fn offered(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn offered_protocols(&self) -> impl Iterator<Item = &str> {
         tokens(self.request.headers(), header::SEC_WEBSOCKET_PROTOCOL)
     }
 

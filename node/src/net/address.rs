@@ -94,7 +94,7 @@ pub(crate) fn is_loopback(host: &str) -> bool {
 ///
 /// The IP address is stored in the URL fragment, which is never sent. The host name is kept because proxies
 /// route by it.
-pub(crate) fn at(address: &Address, number: IpAddr) -> Option<Address> {
+pub(crate) fn pin_to_ip(address: &Address, number: IpAddr) -> Option<Address> {
     let (url, _) = pinned(address.as_str());
     Address::new(&format!("{url}#{number}")).ok()
 }
@@ -108,7 +108,7 @@ pub(crate) fn pinned(address: &str) -> (&str, Option<IpAddr>) {
 }
 
 /// Returns the socket address if `address` is pinned or its host is an IP literal.
-pub(crate) fn place(address: &Address) -> Option<SocketAddr> {
+pub(crate) fn socket_address(address: &Address) -> Option<SocketAddr> {
     let (url, number) = pinned(address.as_str());
     let uri: Uri = url.parse().ok()?;
     let number = number.or_else(|| address.host().parse().ok())?;
@@ -131,7 +131,7 @@ pub(crate) fn check_reach(advertise: &Address, join: &[Address]) -> Result<(), O
         return Ok(());
     }
     let is_elsewhere = |address: &&Address| {
-        let number = place(address).map(|place| place.ip());
+        let number = socket_address(address).map(|place| place.ip());
         // Binding succeeds only for a local address.
         number.is_some_and(|number| !number.is_loopback() && UdpSocket::bind((number, 0)).is_err())
     };

@@ -5,7 +5,7 @@
 //! and a new name may be incomplete at first, which would otherwise leave early nodes isolated permanently.
 //! The engine decides which of the seeds to join.
 
-use super::address::{at, place};
+use super::address::{pin_to_ip, socket_address};
 use super::resolver;
 use crate::observability::log::warn_once;
 use crate::runtime::driver::{Caller, Listener};
@@ -54,7 +54,7 @@ pub(crate) type Lookup = fn(Name) -> BoxFuture<'static, Result<Vec<Address>, Str
 pub(crate) fn look_up(name: Name) -> BoxFuture<'static, Result<Vec<Address>, String>> {
     Box::pin(async move {
         let found = resolver::look_up(&name.host, name.port).await;
-        Ok(numbers(&name, found.map_err(|error| error.to_string())?.into_iter()))
+        Ok(pinned_addresses(&name, found.map_err(|error| error.to_string())?.into_iter()))
     })
 }
 
@@ -75,26 +75,26 @@ async fn look_up_now(name: &Name, look_up: Lookup) -> Vec<Address> {
     })
 }
 
-fn numbers(name: &Name, found: impl Iterator<Item = SocketAddr>) -> Vec<Address> {
+fn pinned_addresses(name: &Name, found: impl Iterator<Item = SocketAddr>) -> Vec<Address> {
     let numbers: BTreeSet<IpAddr> = found.map(|found| found.ip()).collect();
-    numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| at(&name.address, number)).collect()
+    numbers.into_iter().take(NUMBERS_MAX).filter_map(|number| pin_to_ip(&name.address, number)).collect()
 }
 
 /// A seed name and those of its addresses that have been passed to the engine.
 #[derive(Debug)]
 pub(crate) struct SeedName {
     name: Name,
-    joined: Vec<Address>,
+    current_seeds: Vec<Address>,
 }
 
 /// Resolves the join addresses at startup. Returns the initial seeds and the names to pass to [`follow`]. A
 /// name that does not resolve yet is used as a seed itself.
-pub(crate) async fn begin(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<SeedName>) {
+pub(crate) async fn resolve_seeds(join: Vec<Address>, look_up: Lookup) -> (Vec<Address>, Vec<SeedName>) {
     let looked_up = join.into_iter().map(|address| async move {
         let Some(name) = name(&address) else { return (vec![address], None) };
         let found = look_up_now(&name, look_up).await;
         let found = if found.is_empty() { vec![address] } else { found };
-        (found.clone(), Some(SeedName { name, joined: found }))
+        (found.clone(), Some(SeedName { name, current_seeds: found }))
     });
     let (addresses, names): (Vec<_>, Vec<_>) =
         futures_util::future::join_all(looked_up).await.into_iter().unzip();
@@ -118,19 +118,19 @@ pub(crate) async fn follow<L: Listener<Store>>(
             Some(_) => continue,
             None => return,
         }
-        for SeedName { name, joined } in &mut names {
+        for SeedName { name, current_seeds } in &mut names {
             let found = look_up_now(name, look_up).await;
             if found.is_empty() {
                 continue;
             }
-            let before = std::mem::take(joined);
+            let before = std::mem::take(current_seeds);
             let join = caller.call(move |driver| {
                 let (kept, gone): (Vec<_>, Vec<_>) =
                     before.into_iter().partition(|address| found.contains(address));
                 gone.iter().for_each(|address| driver.engine.forget_seed(address));
-                let members = places(&driver.engine);
+                let members = member_socket_addresses(&driver.engine);
                 let is_member =
-                    |address: &Address| place(address).is_some_and(|place| members.contains(&place));
+                    |address: &Address| socket_address(address).is_some_and(|place| members.contains(&place));
                 let new = found.into_iter().filter(|address| !kept.contains(address) && !is_member(address));
                 let new: Vec<Address> = new.collect();
                 for address in &new {
@@ -141,7 +141,7 @@ pub(crate) async fn follow<L: Listener<Store>>(
                 [kept, new].concat()
             });
             match join.await {
-                Some(now) => *joined = now,
+                Some(now) => *current_seeds = now,
                 None => return,
             }
         }
@@ -154,9 +154,9 @@ fn is_alone(engine: &Engine<Store>) -> bool {
 }
 
 /// Returns the socket addresses of the active members that have one.
-fn places(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
+fn member_socket_addresses(engine: &Engine<Store>) -> BTreeSet<SocketAddr> {
     let active = engine.members().iter().filter(|member| member.status.is_active());
-    active.filter_map(|member| place(member.address.as_ref()?)).collect()
+    active.filter_map(|member| socket_address(member.address.as_ref()?)).collect()
 }
 
 #[cfg(test)]
@@ -225,7 +225,7 @@ mod tests {
         let name = name(&address("ws://nodes.example/gossip")).expect("a name");
         let found = ["10.0.0.2:80", "10.0.0.1:80", "10.0.0.2:80", "[::1]:80"];
         let found = found.map(|found| found.parse().expect("an address")).into_iter();
-        let all: Vec<String> = numbers(&name, found).iter().map(ToString::to_string).collect();
+        let all: Vec<String> = pinned_addresses(&name, found).iter().map(ToString::to_string).collect();
         assert_eq!(
             all,
             ["10.0.0.1", "10.0.0.2", "::1"].map(|number| format!("ws://nodes.example/gossip#{number}"))

@@ -22,7 +22,7 @@ struct Shared {
     /// Node names by listen address.
     names: Mutex<BTreeMap<String, NodeId>>,
     /// Pairs of partitioned nodes.
-    cuts: watch::Sender<BTreeSet<NodePair>>,
+    partitions: watch::Sender<BTreeSet<NodePair>>,
 }
 
 impl Default for Faults {
@@ -34,7 +34,7 @@ impl Default for Faults {
 impl Faults {
     /// Creates a network without partitions.
     pub fn new() -> Self {
-        let shared = Shared { names: Mutex::default(), cuts: watch::Sender::new(BTreeSet::new()) };
+        let shared = Shared { names: Mutex::default(), partitions: watch::Sender::new(BTreeSet::new()) };
         Self { shared: Arc::new(shared) }
     }
 
@@ -42,16 +42,16 @@ impl Faults {
     /// nodes that start later with one of these names.
     #[doc(alias = "partition")]
     pub fn cut(&self, one_side: &[NodeId], other_side: &[NodeId]) {
-        self.shared.cuts.send_modify(|cuts| {
+        self.shared.partitions.send_modify(|partitions| {
             for one in one_side {
-                cuts.extend(other_side.iter().map(|other| NodePair::new(one, other)));
+                partitions.extend(other_side.iter().map(|other| NodePair::new(one, other)));
             }
         });
     }
 
     /// Removes all partitions.
     pub fn heal(&self) {
-        self.shared.cuts.send_modify(BTreeSet::clear);
+        self.shared.partitions.send_modify(BTreeSet::clear);
     }
 
     pub(crate) fn register(&self, address: &str, name: &NodeId) {
@@ -59,9 +59,9 @@ impl Faults {
     }
 
     /// Returns the path between `from` and the node at `address`, or `None` if no node is registered there.
-    pub(crate) fn wire(&self, from: &NodeId, address: &str) -> Option<Wire> {
+    pub(crate) fn network_path(&self, from: &NodeId, address: &str) -> Option<NetworkPath> {
         let to = self.names().get(address).cloned()?;
-        Some(Wire { pair: NodePair::new(from, &to), cuts: self.shared.cuts.subscribe() })
+        Some(NetworkPath { pair: NodePair::new(from, &to), partitions: self.shared.partitions.subscribe() })
     }
 
     fn names(&self) -> MutexGuard<'_, BTreeMap<String, NodeId>> {
@@ -71,20 +71,20 @@ impl Faults {
 
 /// The network path between two nodes.
 #[derive(Debug)]
-pub(crate) struct Wire {
+pub(crate) struct NetworkPath {
     pair: NodePair,
-    cuts: watch::Receiver<BTreeSet<NodePair>>,
+    partitions: watch::Receiver<BTreeSet<NodePair>>,
 }
 
-impl Wire {
-    pub(crate) fn is_cut(&self) -> bool {
-        self.cuts.borrow().contains(&self.pair)
+impl NetworkPath {
+    pub(crate) fn is_partitioned(&self) -> bool {
+        self.partitions.borrow().contains(&self.pair)
     }
 
     /// Resolves when the two nodes are partitioned.
     pub(crate) async fn cut(&mut self) {
-        let Self { pair, cuts } = self;
-        if cuts.wait_for(|cuts| cuts.contains(pair)).await.is_err() {
+        let Self { pair, partitions } = self;
+        if partitions.wait_for(|partitions| partitions.contains(pair)).await.is_err() {
             std::future::pending::<()>().await;
         }
     }

@@ -7,7 +7,7 @@
 use super::incidents::Incidents;
 use super::minutes::Minutes;
 use super::subscription::{
-    Change, Changes, Interest, Subscriber, Subscription, Subscriptions, has_any_prefix,
+    Changes, Interest, KeyChange, Subscriber, Subscription, Subscriptions, has_any_prefix,
 };
 use super::timings::Timings;
 use super::trace::Trace;
@@ -15,7 +15,7 @@ use crate::runtime::convert::{self, KeyEvent};
 use crate::runtime::disk::DiskWatch;
 use crate::runtime::driver::Listener;
 use crate::runtime::gate::Gate;
-use crate::trust::{Proofs, token_under};
+use crate::trust::{Proofs, revoked_token_id};
 use rumormill_api::Catalog;
 use rumormill_core::engine::Notice;
 use rumormill_core::{Duration, Engine, Event, Instant, NodeId, Store, TraceEvent, TraceRecord, rollout};
@@ -63,7 +63,7 @@ pub(crate) enum Start {
 pub(crate) struct WatchStart {
     pub(crate) subscription: Arc<Subscription>,
     /// The ID of the latest change.
-    pub(crate) place: String,
+    pub(crate) latest_event_id: String,
     /// Whether the subscription contains all changes after the requested event.
     pub(crate) is_resumed: bool,
 }
@@ -75,7 +75,7 @@ pub(crate) struct Events {
     recent: Trace,
     /// Whether tracing stays enabled without observers.
     traces_always: bool,
-    observed: Option<broadcast::Sender<TraceRecord>>,
+    observer_sender: Option<broadcast::Sender<TraceRecord>>,
     survey_at: Option<Instant>,
     /// Until when tracing stays enabled because a client requested the trace.
     trace_until: Option<Instant>,
@@ -87,11 +87,11 @@ pub(crate) struct Events {
     catalog: Option<Arc<Catalog>>,
     /// A random ID that distinguishes this process's change numbers from those of other nodes and
     /// generations.
-    life: u64,
+    stream_id: u64,
     /// The latest key changes, oldest first and consecutively numbered.
-    changes: VecDeque<Change>,
+    changes: VecDeque<KeyChange>,
     /// The number of the latest change.
-    changed: u64,
+    last_change_number: u64,
     pub(crate) timings: Timings,
     pub(crate) minutes: Minutes,
     pub(crate) incidents: Incidents,
@@ -113,15 +113,15 @@ impl Events {
             node: engine.id().clone(),
             recent: Trace::default(),
             traces_always,
-            observed: None,
+            observer_sender: None,
             survey_at: None,
             trace_until: None,
             subscriptions: Subscriptions::new(pending_bytes_max),
             cluster: watch::Sender::default(),
             catalog: None,
-            life: RandomState::new().hash_one(std::process::id()),
+            stream_id: RandomState::new().hash_one(std::process::id()),
             changes: VecDeque::new(),
-            changed: 0,
+            last_change_number: 0,
             timings: Timings::new(now),
             gate: Gate::default(),
             proofs: None,
@@ -134,7 +134,7 @@ impl Events {
     /// Appends an event to the trace and sends it to the observers.
     pub(crate) fn note(&mut self, event: TraceEvent, now: Instant) {
         let record = TraceRecord { at: now, node: Some(self.node.clone()), event };
-        if let Some(observed) = &self.observed {
+        if let Some(observed) = &self.observer_sender {
             // The send fails if the last observer has gone, which the next tick detects.
             let _ = observed.send(record.clone());
         }
@@ -165,11 +165,11 @@ impl Events {
             self.subscriptions.enforce_budget();
             is_resumed = true;
         }
-        WatchStart { subscription, place: self.id(self.changed), is_resumed }
+        WatchStart { subscription, latest_event_id: self.id(self.last_change_number), is_resumed }
     }
 
     /// Converts a change to a watch event with the current value and a resumable ID.
-    pub(crate) fn watch_event(&self, change: &Change, engine: &Engine<Store>) -> KeyEvent {
+    pub(crate) fn watch_event(&self, change: &KeyChange, engine: &Engine<Store>) -> KeyEvent {
         let entry = convert::entry_of(engine, &change.key, change.kind);
         KeyEvent {
             id: Some(self.id(change.number)),
@@ -184,10 +184,12 @@ impl Events {
     /// Returns each key's latest change after the event `id`. Returns `None` if some changes have been
     /// discarded or the ID is from another process.
     fn since(&self, id: &str, prefixes: &[String]) -> Option<Changes> {
-        let (life, number) = id.split_once('-')?;
+        let (stream_id, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok()?;
-        let oldest = self.changed - self.changes.len() as u64;
-        if u64::from_str_radix(life, 16) != Ok(self.life) || !(oldest..=self.changed).contains(&number) {
+        let oldest = self.last_change_number - self.changes.len() as u64;
+        if u64::from_str_radix(stream_id, 16) != Ok(self.stream_id)
+            || !(oldest..=self.last_change_number).contains(&number)
+        {
             return None;
         }
         let missed = self.changes.iter().filter(|change| change.number > number);
@@ -200,7 +202,7 @@ impl Events {
     }
 
     fn id(&self, number: u64) -> String {
-        format!("{:016x}-{number}", self.life)
+        format!("{:016x}-{number}", self.stream_id)
     }
 
     /// Subscribes to the members' statuses.
@@ -229,16 +231,16 @@ impl Events {
     }
 
     /// Numbers a key change and keeps it for watchers that resume. Watchers do not see the keys of rollouts.
-    fn remember(&mut self, event: &Event, now: Instant) -> Option<Change> {
+    fn record_change(&mut self, event: &Event, now: Instant) -> Option<KeyChange> {
         let Event::Changed { key, kind, from } = event else { return None };
         if key.as_str().starts_with(rollout::PREFIX) {
             return None;
         }
-        self.changed += 1;
-        let number = self.changed;
+        self.last_change_number += 1;
+        let number = self.last_change_number;
         let key = key.clone();
         let from = from.clone();
-        let change = Change { number, key, kind: *kind, at: now, from };
+        let change = KeyChange { number, key, kind: *kind, at: now, from };
         if self.changes.len() == CHANGES_MAX {
             self.changes.pop_front();
         }
@@ -253,7 +255,7 @@ impl Events {
         engine: &mut Engine<Store>,
         now: Instant,
     ) -> broadcast::Receiver<TraceRecord> {
-        let sender = self.observed.get_or_insert_with(|| broadcast::Sender::new(OBSERVED_MAX));
+        let sender = self.observer_sender.get_or_insert_with(|| broadcast::Sender::new(OBSERVED_MAX));
         let receiver = sender.subscribe();
         engine.set_tracing(true);
         self.survey_at.get_or_insert(now);
@@ -263,12 +265,12 @@ impl Events {
 
 impl Events {
     /// Returns the number of subscribers of all kinds.
-    pub(crate) fn followers(&self) -> u64 {
+    pub(crate) fn subscriber_count(&self) -> u64 {
         self.subscriptions.iter().count() as u64
     }
 
     /// Returns the largest number of key changes pending for any subscriber.
-    pub(crate) fn most_behind(&self) -> u64 {
+    pub(crate) fn largest_backlog(&self) -> u64 {
         self.subscriptions
             .iter()
             .map(|subscription| subscription.changes().count() as u64)
@@ -283,7 +285,8 @@ impl Events {
     }
 
     fn set_tracing(&self, engine: &mut Engine<Store>) {
-        engine.set_tracing(self.traces_always || self.observed.is_some() || self.trace_until.is_some());
+        engine
+            .set_tracing(self.traces_always || self.observer_sender.is_some() || self.trace_until.is_some());
     }
 }
 
@@ -297,11 +300,11 @@ impl Listener<Store> for Events {
         if let Event::Changed { key, kind, from } = &event {
             // A revocation must take effect before the driver handles another read or write.
             if let Some(proofs) = &self.proofs
-                && let Some(Ok(token)) = token_under(key.as_str())
+                && let Some(Ok(token)) = revoked_token_id(key.as_str())
             {
                 proofs.revoke(token);
             }
-            self.timings.arrived(key, *kind, from.as_ref(), engine.state(), now);
+            self.timings.record_propagation(key, *kind, from.as_ref(), engine.state(), now);
             if let Some(disk) = &self.disk {
                 disk.note_waiting(engine.state().unsaved());
             }
@@ -315,7 +318,7 @@ impl Listener<Store> for Events {
         if matches!(event, Event::Round { .. }) {
             self.incidents.classify(engine.instances());
         }
-        let change = self.remember(&event, now);
+        let change = self.record_change(&event, now);
         self.subscriptions.on_event(&event, change.as_ref(), now);
         self.note(TraceEvent::Node(event), now);
     }
@@ -355,11 +358,11 @@ impl Listener<Store> for Events {
         self.minutes.tick(engine, now);
         if self.survey_at.is_some_and(|at| at <= now) {
             self.survey_at = None;
-            if self.observed.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {
+            if self.observer_sender.as_ref().is_some_and(|observed| observed.receiver_count() > 0) {
                 engine.survey(SURVEYED, now);
                 self.survey_at = Some(now + SURVEY_INTERVAL);
             } else {
-                self.observed = None;
+                self.observer_sender = None;
             }
         }
         self.trace_until.take_if(|until| *until <= now);

@@ -30,7 +30,7 @@ pub(crate) struct Floods {
 
 impl Floods {
     /// Returns `true` if the event becomes part of a summary. Changes of this node and failures of members never do.
-    pub(crate) fn absorbs(&mut self, node: &NodeId, event: &Event, now: Instant) -> bool {
+    pub(crate) fn add_to_summary(&mut self, node: &NodeId, event: &Event, now: Instant) -> bool {
         if now >= self.window_end {
             self.summarise(node);
             self.window_end = now + WINDOW;
@@ -81,14 +81,14 @@ mod tests {
         let own = name("own");
         let mut floods = Floods::default();
         for number in 0..1_000 {
-            let is_absorbed = floods.absorbs(&own, &change("other", Status::Suspect), Instant::ZERO);
+            let is_absorbed = floods.add_to_summary(&own, &change("other", Status::Suspect), Instant::ZERO);
             assert_eq!(is_absorbed, number >= LINES_MAX);
         }
-        assert!(!floods.absorbs(&own, &change("other", Status::Down), Instant::ZERO));
-        assert!(!floods.absorbs(&own, &change("own", Status::Alive), Instant::ZERO));
+        assert!(!floods.add_to_summary(&own, &change("other", Status::Down), Instant::ZERO));
+        assert!(!floods.add_to_summary(&own, &change("own", Status::Alive), Instant::ZERO));
         assert_eq!(floods.omitted, Omitted { suspect: 1_000 - LINES_MAX, ..Omitted::default() });
 
-        assert!(!floods.absorbs(&own, &change("other", Status::Alive), Instant::ZERO + WINDOW));
+        assert!(!floods.add_to_summary(&own, &change("other", Status::Alive), Instant::ZERO + WINDOW));
         assert_eq!(floods.omitted, Omitted::default());
     }
 }

@@ -34,12 +34,12 @@ const MERGE_OPEN_FOR: Duration = Duration::from_secs(3_600);
 
 /// A generation of a member, and its services.
 #[derive(Debug, Default)]
-struct Run {
+struct MemberGeneration {
     generation: Generation,
     services: Arc<[Service]>,
 }
 
-impl Run {
+impl MemberGeneration {
     fn of(member: Option<&Member>) -> Self {
         let run = |member: &Member| Self {
             generation: member.generation,
@@ -76,9 +76,9 @@ struct FailedLink {
 /// The incidents that this node has observed, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents {
-    kept: Vec<ExtendedIncident>,
+    retained: Vec<ExtendedIncident>,
     /// The latest generation of each healthy member.
-    runs: BTreeMap<NodeId, Run>,
+    healthy_generations: BTreeMap<NodeId, MemberGeneration>,
     /// The services whose health is known. An incident of any other service may have begun before this node
     /// learned of it.
     services: BTreeSet<(NodeId, String)>,
@@ -86,9 +86,9 @@ pub(crate) struct Incidents {
     /// immediately, although the member list may already show it as active again.
     last_inactive: Option<NodeId>,
     /// The latest link failures, oldest first.
-    failed: VecDeque<FailedLink>,
+    failed_links: VecDeque<FailedLink>,
     /// The time of the latest event of a failing instance that [`Self::classify`] has not handled yet.
-    unclassified: Option<Instant>,
+    unclassified_change_at: Option<Instant>,
 }
 
 impl Incidents {
@@ -104,19 +104,23 @@ impl Incidents {
                     return;
                 }
                 let status = if *status == Status::Leaving { Status::Left } else { *status };
-                let is_trouble = !matches!(status, Status::Alive | Status::Joining);
-                let run = Run::of(members.member(id));
+                let is_unhealthy = !matches!(status, Status::Alive | Status::Joining);
+                let run = MemberGeneration::of(members.member(id));
                 let generation = run.generation;
-                let before =
-                    if is_trouble { self.runs.remove(id) } else { self.runs.insert(id.clone(), run) };
+                let before = if is_unhealthy {
+                    self.healthy_generations.remove(id)
+                } else {
+                    self.healthy_generations.insert(id.clone(), run)
+                };
                 // A node can restart before any peer suspects it.
-                if let Some(before) = before.filter(|before| before.generation != generation && !is_trouble) {
-                    self.begin(Subject::member(id), Status::Down.as_str(), &before, now);
+                if let Some(before) = before.filter(|before| before.generation != generation && !is_unhealthy)
+                {
+                    self.open_incident(Subject::member(id), Status::Down.as_str(), &before, now);
                 }
                 // A change from down, left or purged to left is an operator's `forget`, which closes the
                 // incident without opening another.
                 let latest = self
-                    .kept
+                    .retained
                     .iter()
                     .map(|incident| &incident.base)
                     .rfind(|incident| incident.node == *id && incident.service.is_none());
@@ -126,66 +130,79 @@ impl Incidents {
                     });
                 let is_forgotten = status == Status::Left
                     && (was_purged || matches!(was, Some(Status::Down | Status::Left)));
-                self.note(Subject::member(id), status.as_str(), is_trouble && !is_forgotten, members, now);
+                self.record_state(
+                    Subject::member(id),
+                    status.as_str(),
+                    is_unhealthy && !is_forgotten,
+                    members,
+                    now,
+                );
                 // If this node could not reach the member, it may have received the leave message late.
                 if was.is_none() || (status == Status::Left && *was == Some(Status::Suspect)) {
-                    self.note_began_earlier(Subject::member(id));
+                    self.mark_began_earlier(Subject::member(id));
                 }
                 let cause = self
-                    .failed
+                    .failed_links
                     .iter()
                     .rfind(|link| link.peer == *id && now.since(link.failed_at) <= CAUSE_WITHIN);
                 if let Some(reason) = cause.map(|link| link.reason.clone()) {
-                    self.explain(Subject::member(id), &reason);
+                    self.set_reason(Subject::member(id), &reason);
                 }
             }
             // The services of an inactive member are covered by the member's own incident.
             Event::Service { node, name, health, reason } => {
-                let current = Run::of(members.member(node));
-                if let Some(run) = self.runs.get_mut(node).filter(|run| run.generation == current.generation)
+                let current = MemberGeneration::of(members.member(node));
+                if let Some(run) =
+                    self.healthy_generations.get_mut(node).filter(|run| run.generation == current.generation)
                 {
                     *run = current;
                 }
                 let state = health.map_or(WITHDRAWN, Health::as_str);
-                let is_trouble = health.is_some_and(|health| health != Health::Up);
+                let is_unhealthy = health.is_some_and(|health| health != Health::Up);
                 let service = (node.clone(), name.to_string());
                 let was_known = self.services.remove(&service);
                 if members.is_active(node) && self.last_inactive.as_ref() != Some(node) {
-                    self.note(Subject::service(node, name), state, is_trouble, members, now);
+                    self.record_state(Subject::service(node, name), state, is_unhealthy, members, now);
                     if !was_known {
-                        self.note_began_earlier(Subject::service(node, name));
+                        self.mark_began_earlier(Subject::service(node, name));
                     }
                     if health.is_some() {
                         self.services.insert(service);
                     }
                     if let Some(index) = self.open_index(Subject::service(node, name)) {
-                        self.unclassified = Some(now);
+                        self.unclassified_change_at = Some(now);
                         // A later reason may belong to a new incident, which `classify` decides.
-                        if self.kept[index].extension.service_name.is_none() {
-                            self.explain(Subject::service(node, name), reason);
+                        if self.retained[index].extension.service_name.is_none() {
+                            self.set_reason(Subject::service(node, name), reason);
                         }
                     }
                 } else {
-                    self.note(Subject::service(node, name), "gone with its node", false, members, now);
+                    self.record_state(
+                        Subject::service(node, name),
+                        "gone with its node",
+                        false,
+                        members,
+                        now,
+                    );
                 }
             }
             Event::LinkDown { peer: Some(peer), code: None, reason } => {
                 // Drop the advice after the semicolon, which applies only to join addresses.
                 let reason = reason.split(';').next().unwrap_or_default();
-                self.explain(Subject::member(peer), reason);
-                self.failed.drain(..self.failed.len().saturating_sub(KEPT_MAX));
-                self.failed.push_back(FailedLink {
+                self.set_reason(Subject::member(peer), reason);
+                self.failed_links.drain(..self.failed_links.len().saturating_sub(KEPT_MAX));
+                self.failed_links.push_back(FailedLink {
                     peer: peer.clone(),
                     failed_at: now,
                     reason: reason.to_string(),
                 });
             }
             // A failure before a successful connection does not explain later incidents.
-            Event::LinkUp { peer, .. } => self.failed.retain(|link| link.peer != *peer),
+            Event::LinkUp { peer, .. } => self.failed_links.retain(|link| link.peer != *peer),
             Event::Round { .. } => {
                 // Neither the expiry of a merge incident nor the purge of a member has an event of its own.
                 for open in self
-                    .kept
+                    .retained
                     .iter_mut()
                     .map(|incident| &mut incident.base)
                     .filter(|incident| incident.until_us.is_none())
@@ -208,15 +225,20 @@ impl Incidents {
 
     /// Opens an incident for a merge of two clusters that `via` detected when it connected to `peer`.
     pub(crate) fn on_merge(&mut self, via: &NodeId, peer: &NodeId, members: &Members, now: Instant) {
-        self.begin(Subject::service(via, MERGE_SUBJECT), "merged", &Run::of(members.member(via)), now);
+        self.open_incident(
+            Subject::service(via, MERGE_SUBJECT),
+            "merged",
+            &MemberGeneration::of(members.member(via)),
+            now,
+        );
         let reason = format!("{via} connected to {peer}, which joined two clusters that both had data");
-        self.explain(Subject::service(via, MERGE_SUBJECT), &reason);
+        self.set_reason(Subject::service(via, MERGE_SUBJECT), &reason);
     }
 
     /// Adds service names to the open incidents, and starts a new incident if maintenance has begun or ended. Events
     /// contain neither fact. This visits all instances, so it runs once per round instead of once per event.
     pub(crate) fn classify<'a>(&mut self, instances: impl Iterator<Item = (&'a Member, Arc<Instance>)>) {
-        let Some(changed) = self.unclassified.take() else { return };
+        let Some(changed) = self.unclassified_change_at.take() else { return };
         for (member, instance) in instances {
             let is_maintenance = instance.maintenance.is_some();
             if !is_maintenance && instance.service.health == Health::Up {
@@ -224,15 +246,15 @@ impl Incidents {
             }
             let subject = Subject::service(&member.id, &instance.id);
             let Some(mut index) = self.open_index(subject) else { continue };
-            let Extended { base, extension, .. } = &mut self.kept[index];
+            let Extended { base, extension, .. } = &mut self.retained[index];
             if extension.service_name.is_some() && extension.maintenance != is_maintenance {
                 let state = base.state.clone();
                 base.until_us = Some(changed.as_micros());
                 base.then = Some(if is_maintenance { "maintenance".to_owned() } else { state.clone() });
-                self.begin(subject, &state, &Run::of(Some(member)), changed);
-                index = self.kept.len() - 1;
+                self.open_incident(subject, &state, &MemberGeneration::of(Some(member)), changed);
+                index = self.retained.len() - 1;
             }
-            let Extended { base, extension, .. } = &mut self.kept[index];
+            let Extended { base, extension, .. } = &mut self.retained[index];
             base.reason = instance.held_down(member.status).unwrap_or(&instance.service.reason).to_owned();
             extension.service_name = Some(instance.service.name.clone());
             extension.maintenance = is_maintenance;
@@ -243,7 +265,7 @@ impl Incidents {
     pub(crate) fn report(&mut self, engine: &Engine<Store>) -> ExtendedIncidentList {
         self.classify(engine.instances());
         let mut list = ExtendedIncidentList::default();
-        list.incidents.clone_from(&self.kept);
+        list.incidents.clone_from(&self.retained);
         for member in engine.members().iter() {
             let checks = engine.node_checks(member);
             if let Some(check) = checks.iter().find(|check| check.kind == CheckResult::MAINTENANCE) {
@@ -254,36 +276,44 @@ impl Incidents {
     }
 
     fn open_index(&self, Subject { node, service }: Subject<'_>) -> Option<usize> {
-        self.kept.iter().rposition(|Extended { base, .. }| {
+        self.retained.iter().rposition(|Extended { base, .. }| {
             base.until_us.is_none() && base.node == *node && base.service.as_deref() == service
         })
     }
 
-    fn open(&mut self, subject: Subject<'_>) -> Option<&mut IncidentView> {
+    fn find_open(&mut self, subject: Subject<'_>) -> Option<&mut IncidentView> {
         let index = self.open_index(subject)?;
-        Some(&mut self.kept[index].base)
+        Some(&mut self.retained[index].base)
     }
 
-    fn note_began_earlier(&mut self, subject: Subject<'_>) {
-        if let Some(incident) = self.open(subject) {
+    fn mark_began_earlier(&mut self, subject: Subject<'_>) {
+        if let Some(incident) = self.find_open(subject) {
             incident.began_earlier = true;
         }
     }
 
-    fn explain(&mut self, subject: Subject<'_>, reason: &str) {
-        if let Some(incident) = self.open(subject).filter(|incident| incident.state != Status::Left.as_str())
+    fn set_reason(&mut self, subject: Subject<'_>, reason: &str) {
+        if let Some(incident) =
+            self.find_open(subject).filter(|incident| incident.state != Status::Left.as_str())
         {
             reason.clone_into(&mut incident.reason);
         }
     }
 
     /// Records the new state of a member or a service, closing and opening incidents as needed.
-    fn note(&mut self, subject: Subject<'_>, state: &str, is_trouble: bool, members: &Members, now: Instant) {
+    fn record_state(
+        &mut self,
+        subject: Subject<'_>,
+        state: &str,
+        is_unhealthy: bool,
+        members: &Members,
+        now: Instant,
+    ) {
         let Subject { node, service } = subject;
-        let run = Run::of(members.member(node));
-        if let Some(open) = self.open(subject) {
+        let run = MemberGeneration::of(members.member(node));
+        if let Some(open) = self.find_open(subject) {
             // A suspicion that ends with the member being down is a single incident.
-            if (open.state == state && is_trouble)
+            if (open.state == state && is_unhealthy)
                 || (state == Status::Down.as_str() && open.state == Status::Suspect.as_str())
             {
                 return state.clone_into(&mut open.state);
@@ -294,15 +324,22 @@ impl Incidents {
             open.until_us = Some(now.as_micros());
             open.then = Some(then.to_owned());
         }
-        if is_trouble {
-            self.begin(subject, state, &run, now);
+        if is_unhealthy {
+            self.open_incident(subject, state, &run, now);
         }
     }
 
-    fn begin(&mut self, Subject { node, service }: Subject<'_>, state: &str, run: &Run, now: Instant) {
-        if self.kept.len() == KEPT_MAX {
-            self.kept
-                .remove(self.kept.iter().position(|incident| incident.base.until_us.is_some()).unwrap_or(0));
+    fn open_incident(
+        &mut self,
+        Subject { node, service }: Subject<'_>,
+        state: &str,
+        run: &MemberGeneration,
+        now: Instant,
+    ) {
+        if self.retained.len() == KEPT_MAX {
+            self.retained.remove(
+                self.retained.iter().position(|incident| incident.base.until_us.is_some()).unwrap_or(0),
+            );
         }
         let mut extension = IncidentExtension::default();
         if service.is_none() {
@@ -319,7 +356,7 @@ impl Incidents {
             until_us: None,
             then: None,
         };
-        self.kept.push(Extended::new(view, extension));
+        self.retained.push(Extended::new(view, extension));
     }
 }
 
@@ -347,7 +384,7 @@ mod tests {
     }
 
     fn views(incidents: &Incidents) -> Vec<IncidentView> {
-        incidents.kept.clone().into_iter().map(|incident| incident.base).collect()
+        incidents.retained.clone().into_iter().map(|incident| incident.base).collect()
     }
 
     /// Replays a member's generations and statuses, one per microsecond, with a link failure before each.
@@ -455,7 +492,7 @@ mod tests {
         update(2, Status::Down, "mail", true);
         update(3, Status::Alive, "search", true);
         let affected: Vec<_> =
-            incidents.kept.clone().into_iter().map(|incident| incident.extension.affected).collect();
+            incidents.retained.clone().into_iter().map(|incident| incident.extension.affected).collect();
         assert_eq!(affected, [["shop"], ["mail"]]);
     }
 
@@ -592,7 +629,7 @@ mod tests {
             incidents.classify([(&member, Arc::new(instance))].into_iter());
         }
         let kept = incidents
-            .kept
+            .retained
             .iter()
             .map(|incident| (incident.base.reason.as_str(), incident.extension.maintenance));
         assert_eq!(kept.collect::<Vec<_>>(), [("HTTP 503", false), ("upgrade", true), ("refused", false)]);

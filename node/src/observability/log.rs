@@ -140,12 +140,12 @@ pub(crate) fn clock_set(node: &NodeId, by_us: i64) {
 }
 
 /// Logs that the same engine timer keeps firing without progress.
-pub(crate) fn stuck(node: &NodeId, due: Due) {
+pub(crate) fn timer_stuck(node: &NodeId, due: Due) {
     error!(target: TARGET, %node, ?due, "a timer keeps firing without progress, which is a bug; restart the node and report this message");
 }
 
 /// Logs a link that this node closed.
-pub(crate) fn closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
+pub(crate) fn link_closed(node: &NodeId, link: LinkId, remote: &str, Refusal { code, reason }: &Refusal) {
     match code {
         code if is_routine(*code) => {
             debug!(target: TARGET, %node, remote, %code, %reason, "closed a link")
@@ -178,7 +178,7 @@ pub(crate) fn closed_by_peer(node: &NodeId, remote: &str, Refusal { code, reason
 }
 
 /// Logs a link that broke or could not be established. Only a join address causes a warning.
-pub(crate) fn lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
+pub(crate) fn link_lost<S: State>(engine: &Engine<S>, remote: &str, reason: &str, is_refused: bool) {
     let is_member = |remote: &str| {
         let members = engine.members().iter().chain(engine.purged_members());
         let mut addresses = members.filter_map(|member| member.address.as_ref());

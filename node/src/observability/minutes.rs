@@ -15,8 +15,8 @@ const KEPT_MAX: usize = 24 * 60;
 pub(crate) struct Minutes {
     ends_at: Instant,
     /// The counters at the end of the previous minute.
-    before: Counts,
-    kept: VecDeque<MinuteView>,
+    previous_counts: Counts,
+    completed: VecDeque<MinuteView>,
 }
 
 /// Cumulative counters.
@@ -48,7 +48,7 @@ impl Counts {
 
 impl Minutes {
     pub(crate) fn new(engine: &Engine<Store>, now: Instant) -> Self {
-        Self { ends_at: now + MINUTE, before: Counts::of(engine), kept: VecDeque::new() }
+        Self { ends_at: now + MINUTE, previous_counts: Counts::of(engine), completed: VecDeque::new() }
     }
 
     /// Returns the end of the current minute.
@@ -63,11 +63,11 @@ impl Minutes {
             return;
         }
         let counts = Counts::of(engine);
-        let before = self.before;
-        if self.kept.len() == KEPT_MAX {
-            self.kept.pop_front();
+        let before = self.previous_counts;
+        if self.completed.len() == KEPT_MAX {
+            self.completed.pop_front();
         }
-        self.kept.push_back(MinuteView {
+        self.completed.push_back(MinuteView {
             until_us: engine.state().unix(now).as_micros(),
             writes: counts.writes.saturating_sub(before.writes),
             sent_bytes: counts.sent - before.sent,
@@ -79,13 +79,13 @@ impl Minutes {
             keys: engine.state().len() as u64,
             store_bytes: engine.state().bytes() as u64,
         });
-        self.before = counts;
+        self.previous_counts = counts;
         self.ends_at = now + MINUTE;
     }
 
     /// Returns the history, oldest first.
     pub(crate) fn all(&self) -> Vec<MinuteView> {
-        self.kept.iter().copied().collect()
+        self.completed.iter().copied().collect()
     }
 }
 

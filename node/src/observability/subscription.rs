@@ -16,7 +16,7 @@ const CHECK_INTERVAL: u64 = 16;
 
 /// A change of a key's value.
 #[derive(Debug, Clone)]
-pub(crate) struct Change {
+pub(crate) struct KeyChange {
     /// The change's sequence number since this node started.
     pub(super) number: u64,
     pub(crate) key: Key,
@@ -48,12 +48,12 @@ pub(crate) enum Subscriber {
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     /// The key changes that are being sent, oldest first.
-    pub(crate) batch: VecDeque<Change>,
+    pub(crate) batch: VecDeque<KeyChange>,
     /// The key changes that followed the batch.
-    pub(crate) keys: BTreeMap<(Key, Kind), Change>,
+    pub(crate) keys: BTreeMap<(Key, Kind), KeyChange>,
     pub(crate) members: BTreeMap<NodeId, MemberEvent>,
     /// Whether any event has occurred since the batch began.
-    pub(crate) is_any: bool,
+    pub(crate) has_events: bool,
     /// Whether the changes were discarded to stay within the budget. No further changes are recorded.
     pub(crate) is_overrun: bool,
 }
@@ -62,10 +62,10 @@ impl Changes {
     /// Moves the key changes into the batch, unless the previous batch is unfinished.
     pub(crate) fn begin_batch(&mut self) {
         if self.batch.is_empty() {
-            let mut changes: Vec<Change> = mem::take(&mut self.keys).into_values().collect();
+            let mut changes: Vec<KeyChange> = mem::take(&mut self.keys).into_values().collect();
             changes.sort_unstable_by_key(|change| change.number);
             self.batch = changes.into();
-            self.is_any = false;
+            self.has_events = false;
         }
     }
 
@@ -78,7 +78,7 @@ impl Changes {
         }
     }
 
-    pub(super) fn insert(&mut self, change: &Change) {
+    pub(super) fn insert(&mut self, change: &KeyChange) {
         self.keys.insert((change.key.clone(), change.kind), change.clone());
     }
 
@@ -88,7 +88,7 @@ impl Changes {
     }
 
     fn bytes(&self) -> usize {
-        self.batch.capacity() * size_of::<Change>() + self.keys.len() * CHANGE_BYTES
+        self.batch.capacity() * size_of::<KeyChange>() + self.keys.len() * CHANGE_BYTES
     }
 }
 
@@ -121,9 +121,9 @@ impl Subscription {
         self.changed.notified().await;
     }
 
-    fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
+    fn on_event(&self, event: &Event, change: Option<&KeyChange>, now: Instant) {
         let mut changes = self.changes();
-        changes.is_any = true;
+        changes.has_events = true;
         match (&self.interest, event, change) {
             _ if changes.is_overrun => return,
             (Interest::Keys(prefixes), _, Some(change)) if has_any_prefix(&change.key, prefixes) => {
@@ -174,7 +174,7 @@ impl Subscriptions {
         self.all.iter().filter_map(Weak::upgrade)
     }
 
-    pub(super) fn on_event(&self, event: &Event, change: Option<&Change>, now: Instant) {
+    pub(super) fn on_event(&self, event: &Event, change: Option<&KeyChange>, now: Instant) {
         for subscription in self.iter() {
             subscription.on_event(event, change, now);
         }
@@ -188,7 +188,7 @@ impl Subscriptions {
         let clients = || self.iter().filter(|subscription| subscription.subscriber == Subscriber::Client);
         while clients().map(|client| client.changes().bytes()).sum::<usize>() > self.bytes_max {
             let Some(slowest) = clients().max_by_key(|client| client.changes().bytes()) else { return };
-            *slowest.changes() = Changes { is_overrun: true, is_any: true, ..Changes::default() };
+            *slowest.changes() = Changes { is_overrun: true, has_events: true, ..Changes::default() };
             slowest.changed.notify_one();
         }
     }

@@ -47,7 +47,14 @@ impl Timings {
 
     /// Records the propagation time of a remote change to a register. Writes from before this node started
     /// and commits of rollouts are ignored, because their age does not measure propagation.
-    pub(crate) fn arrived(&self, key: &Key, kind: Kind, from: Option<&NodeId>, store: &Store, now: Instant) {
+    pub(crate) fn record_propagation(
+        &self,
+        key: &Key,
+        kind: Kind,
+        from: Option<&NodeId>,
+        store: &Store,
+        now: Instant,
+    ) {
         if from.is_none() || kind != Kind::Register {
             return;
         }

@@ -17,12 +17,12 @@ pub(crate) struct Trace {
     /// Older records, without messages and rounds.
     older: VecDeque<TraceRecord>,
     newer: VecDeque<TraceRecord>,
-    forgotten: u64,
+    evicted_count: u64,
 }
 
 impl Trace {
     pub(crate) fn push(&mut self, record: TraceRecord) {
-        self.forgotten += u64::from(self.is_full());
+        self.evicted_count += u64::from(self.is_full());
         while self.is_full() {
             self.older.extend(self.newer.pop_front().filter(|record| !is_routine(&record.event)));
             if self.older.len() > OLDER_MAX {
@@ -40,10 +40,10 @@ impl Trace {
     pub(crate) fn records(&self) -> Vec<TraceRecord> {
         let mut kept = self.older.iter().chain(&self.newer).cloned().peekable();
         let mut records = Vec::new();
-        if self.forgotten > 0
+        if self.evicted_count > 0
             && let Some(first) = kept.peek()
         {
-            records.push(TraceRecord { event: TraceEvent::Skipped(self.forgotten), ..first.clone() });
+            records.push(TraceRecord { event: TraceEvent::Skipped(self.evicted_count), ..first.clone() });
         }
         records.extend(kept);
         records

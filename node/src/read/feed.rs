@@ -18,7 +18,7 @@ pub(crate) struct Feed {
     reader: Reader,
     preamble: Preamble,
     /// The unread part of the snapshot.
-    snapshot: Option<Snapshot>,
+    snapshot: Option<InitialScan>,
     subscription: Arc<Subscription>,
     /// The memory of the latest page of changes, if it is large.
     reservation: Option<Reservation>,
@@ -33,11 +33,11 @@ pub(crate) enum Preamble {
     Place(String),
     /// The full state follows and replaces the watcher's previous state. `place` is valid only once the
     /// watcher has read all of it, or immediately if the state is empty.
-    Everything { place: String, is_empty: bool },
+    Everything { latest_event_id: String, is_empty: bool },
 }
 
 #[derive(Debug)]
-struct Snapshot {
+struct InitialScan {
     scan: Scan,
     /// The ID of the last event. Earlier events have none, so that a client cannot resume from a partial snapshot.
     resume_id: String,
@@ -49,17 +49,17 @@ impl Feed {
         selection: Selection,
         start: Start,
     ) -> Result<Self, Interrupted> {
-        let WatchStart { subscription, place, is_resumed } =
+        let WatchStart { subscription, latest_event_id, is_resumed } =
             reader.subscribe(&selection, start.clone()).await?;
         let mut snapshot = None;
         let preamble = match start {
-            Start::Now => Preamble::Place(place),
+            Start::Now => Preamble::Place(latest_event_id),
             Start::After(_) if is_resumed => Preamble::Nothing,
             Start::After(_) | Start::Current => {
                 let scan = Scan::new(&reader, selection);
                 let is_empty = !scan.has_entry_after("").await?;
-                snapshot = Some(Snapshot { scan, resume_id: place.clone() });
-                Preamble::Everything { place, is_empty }
+                snapshot = Some(InitialScan { scan, resume_id: latest_event_id.clone() });
+                Preamble::Everything { latest_event_id, is_empty }
             }
         };
         Ok(Self { reader, preamble, snapshot, subscription, reservation: None })
@@ -89,7 +89,7 @@ impl Feed {
     }
 
     /// Resolves when the node has discarded the pending changes, because the client is too far behind.
-    pub(crate) async fn lagging(&self) {
+    pub(crate) async fn wait_for_overrun(&self) {
         while !self.subscription.changes().is_overrun {
             self.subscription.changed().await;
         }
@@ -105,7 +105,7 @@ impl Feed {
     }
 }
 
-impl Snapshot {
+impl InitialScan {
     async fn next_page(&mut self, own_id: &NodeId) -> Result<Vec<KeyEvent>, Interrupted> {
         let to_event = |entry: ExtendedEntry| KeyEvent {
             id: None,

@@ -41,7 +41,7 @@ where
 }
 
 /// Returns the chunks as a stream that lets other tasks run between them.
-pub(crate) fn yielding(chunks: impl Iterator<Item = Vec<u8>>) -> impl Stream<Item = Vec<u8>> {
+pub(crate) fn yielding_stream(chunks: impl Iterator<Item = Vec<u8>>) -> impl Stream<Item = Vec<u8>> {
     stream::iter(chunks).then(|chunk| async {
         tokio::task::yield_now().await;
         chunk

@@ -1,6 +1,6 @@
 //! Reads one page from the store. These functions run on the driver task.
 
-use crate::handle::SLICE;
+use crate::handle::ENTRIES_PER_CALL;
 use crate::runtime::budget::Reservation;
 use crate::runtime::convert::{self, Entry, ExtendedEntry};
 use rumormill_core::store::{Key, Reading};
@@ -59,14 +59,14 @@ pub(crate) struct Page<T> {
     /// The size of the keys and values.
     pub(super) bytes: usize,
     pub(super) last_key: Option<Key>,
-    pub(super) rest: Rest,
+    pub(super) rest: Remainder,
     /// The memory of a large page. The caller keeps it until it has sent the page.
     pub(super) reservation: Option<Reservation>,
 }
 
 /// The selected entries that follow a page.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Rest {
+pub(super) enum Remainder {
     Empty,
     NotEmpty,
     /// Only deleted keys follow up to this key, and later keys have not been examined.
@@ -75,7 +75,7 @@ pub(super) enum Rest {
 
 impl<T> Page<T> {
     pub(super) fn new() -> Self {
-        Self { items: Vec::new(), bytes: 0, last_key: None, rest: Rest::Empty, reservation: None }
+        Self { items: Vec::new(), bytes: 0, last_key: None, rest: Remainder::Empty, reservation: None }
     }
 
     pub(super) fn push(&mut self, bytes: usize, item: T) {
@@ -84,7 +84,7 @@ impl<T> Page<T> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.items.len() >= SLICE || self.bytes >= PAGE_BYTES
+        self.items.len() >= ENTRIES_PER_CALL || self.bytes >= PAGE_BYTES
     }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn read<T: PageItem>(
                 && skipped >= SKIPPED_MAX
                 && previous != key
             {
-                page.rest = Rest::UnknownAfter(previous);
+                page.rest = Remainder::UnknownAfter(previous);
                 return page;
             }
             if key.as_str().starts_with(rollout::PREFIX) {
@@ -125,7 +125,7 @@ pub(super) fn read<T: PageItem>(
             };
             let is_full = page.is_full() || page.items.len() >= limit;
             if is_full && page.last_key.as_ref() != Some(&key) {
-                page.rest = Rest::NotEmpty;
+                page.rest = Remainder::NotEmpty;
                 return page;
             }
             let item = T::read(engine, &key, reading);

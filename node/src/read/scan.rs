@@ -1,10 +1,10 @@
 //! Lists entries page by page.
 
-use super::page::{self, Page, PageItem, Rest, Selection};
+use super::page::{self, Page, PageItem, Remainder, Selection};
 use super::reader::{Interrupted, Reader};
 use crate::handle::{NodeHandle, Stopped};
 use crate::runtime::budget::Reservation;
-use crate::runtime::convert::{Entry, plain};
+use crate::runtime::convert::{Entry, to_entry_view};
 use rumormill_api::EntryView;
 
 /// A listing in key order. Gossip continues between its pages, so it is not a snapshot.
@@ -57,9 +57,9 @@ impl Scan {
         let Some(after) = self.cursor.clone() else { return Ok(Vec::new()) };
         let page = self.read_after(after, self.remaining).await?;
         let has_more = match &page.rest {
-            Rest::Empty => false,
-            Rest::NotEmpty => true,
-            Rest::UnknownAfter(key) => self.has_entry_after(key.as_str()).await?,
+            Remainder::Empty => false,
+            Remainder::NotEmpty => true,
+            Remainder::UnknownAfter(key) => self.has_entry_after(key.as_str()).await?,
         };
         self.cursor = if has_more { page.last_key.map(|key| key.as_str().to_owned()) } else { None };
         self.remaining = self.remaining.saturating_sub(page.items.len());
@@ -70,7 +70,7 @@ impl Scan {
     /// Returns `true` if a selected entry follows `key`.
     pub(super) async fn has_entry_after(&self, key: &str) -> Result<bool, Interrupted> {
         let page = self.read_after::<Entry>(key.to_owned(), 0).await?;
-        Ok(page.rest == Rest::NotEmpty)
+        Ok(page.rest == Remainder::NotEmpty)
     }
 
     /// Skips the deleted keys that follow `after`, in as many calls as that takes, and reads a page.
@@ -82,7 +82,7 @@ impl Scan {
                 .read_page(move |driver| page::read(&driver.engine, &selection, &after, limit))
                 .await?;
             match &page.rest {
-                Rest::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),
+                Remainder::UnknownAfter(key) if page.items.is_empty() => after = key.as_str().to_owned(),
                 _ => return Ok(page),
             }
         }
@@ -100,7 +100,7 @@ impl NodeHandle {
         let mut entries = Vec::new();
         while !scan.is_done() {
             let page = scan.next_page().await.map_err(|_| Stopped)?;
-            entries.extend(page.into_iter().map(plain));
+            entries.extend(page.into_iter().map(to_entry_view));
         }
         Ok(entries)
     }

@@ -1,6 +1,6 @@
 //! Tests of the reader's scope, credential and page size.
 
-use super::page::{PAGE_BYTES, Rest, SKIPPED_MAX};
+use super::page::{PAGE_BYTES, Remainder, SKIPPED_MAX};
 use super::*;
 use crate::observability::events::Start;
 use crate::runtime::convert::Entry;
@@ -88,7 +88,7 @@ async fn runs_of_deleted_keys_take_several_calls_and_cause_no_empty_page() {
     node.set("a/4", 1).await.expect("set");
     let selection = reader.select("");
     let first = node.call(move |driver| page::read::<Entry>(&driver.engine, &selection, "", 10));
-    assert!(matches!(first.await.expect("a page").rest, Rest::UnknownAfter(_)));
+    assert!(matches!(first.await.expect("a page").rest, Remainder::UnknownAfter(_)));
 
     let mut scan = Scan::new(&reader, reader.select(""));
     for (key, cursor) in [("a/2", Some("a/2")), ("a/4", None)] {

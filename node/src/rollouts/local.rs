@@ -141,7 +141,7 @@ impl LocalRollouts {
             let responses = surveys.iter().filter_map(|key| Survey::respond(key, engine, &machine));
             actions.extend(responses.map(Action::Write));
             for action in actions {
-                self.perform(action, engine, history, now);
+                self.handle_outputs(action, engine, history, now);
             }
         } else {
             self.protocol = Rollouts::default();
@@ -150,7 +150,13 @@ impl LocalRollouts {
         self.publish_staged(engine);
     }
 
-    fn perform(&self, action: Action, engine: &mut Engine<Store>, history: Option<&History>, now: Instant) {
+    fn handle_outputs(
+        &self,
+        action: Action,
+        engine: &mut Engine<Store>,
+        history: Option<&History>,
+        now: Instant,
+    ) {
         match action {
             Action::SaveMark(id) => {
                 if let Some(requests) = &self.mark_requests {

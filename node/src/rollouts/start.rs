@@ -4,7 +4,7 @@ use super::error::RolloutError;
 use super::survey::Survey;
 use super::{local, view};
 use crate::handle::NodeHandle;
-use crate::runtime::capacity::{Exceeded, Growth};
+use crate::runtime::capacity::{ExceededLimit, Growth};
 use crate::runtime::convert;
 use crate::runtime::store_driver::StoreDriver;
 use crate::write::{ChangeError, OWN_PREFIX, is_active_member};
@@ -150,7 +150,7 @@ impl Request {
                 "this node is missing data; use a node that is synced".to_owned(),
             ));
         }
-        driver.capacity.admit(engine.state(), || Growth::Data).map_err(Exceeded::into_error)?;
+        driver.capacity.admit(engine.state(), || Growth::Data).map_err(ExceededLimit::into_error)?;
         let waves = self.waves.assign(&self.participants(engine)?);
         let proposal = Proposal { waves, ..self.proposal.clone() };
         rollout::start(proposal, engine.state(), now).map_err(|error| self.explain(&error))

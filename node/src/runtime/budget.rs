@@ -66,7 +66,7 @@ struct UnsentBody {
 }
 
 /// Keeps a body counted for as long as any part of it is in use.
-struct Counted(Arc<UnsentBody>);
+struct UnsentBodyGuard(Arc<UnsentBody>);
 
 /// The error for a response that does not fit in the budget.
 #[derive(Debug, thiserror::Error)]
@@ -92,7 +92,7 @@ impl UnsentResponses {
         let mut limit = self.bytes_max;
         for body in bodies.iter().filter_map(Weak::upgrade) {
             if body.bytes.as_ptr_range() == bytes.as_ptr_range() {
-                return Ok(Bytes::from_owner(Counted(body)));
+                return Ok(Bytes::from_owner(UnsentBodyGuard(body)));
             }
             used += body.bytes.len();
             if body.token.as_ref() == token {
@@ -104,11 +104,11 @@ impl UnsentResponses {
         }
         let body = Arc::new(UnsentBody { bytes, token: token.cloned() });
         bodies.push(Arc::downgrade(&body));
-        Ok(Bytes::from_owner(Counted(body)))
+        Ok(Bytes::from_owner(UnsentBodyGuard(body)))
     }
 }
 
-impl AsRef<[u8]> for Counted {
+impl AsRef<[u8]> for UnsentBodyGuard {
     fn as_ref(&self) -> &[u8] {
         &self.0.bytes
     }

@@ -39,7 +39,7 @@ pub(crate) enum Growth {
 
 /// The limit that rejected a write. All sizes are in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Exceeded {
+pub(crate) enum ExceededLimit {
     Bytes { bytes: usize },
     Memory { memory: u64, limit: u64 },
 }
@@ -50,14 +50,14 @@ pub(crate) struct Capacity {
     bytes_max: u64,
     pub(crate) memory_max: Option<u64>,
     /// The highest level that has been logged since usage was last below [`CLEAR_RATIO`].
-    logged: CapacityLevel,
+    logged_level: CapacityLevel,
     /// Number of writes rejected since the node started.
     pub(crate) rejected: u64,
 }
 
 impl Capacity {
     pub(crate) const UNLIMITED: Self =
-        Self { bytes_max: u64::MAX, memory_max: None, logged: CapacityLevel::Ok, rejected: 0 };
+        Self { bytes_max: u64::MAX, memory_max: None, logged_level: CapacityLevel::Ok, rejected: 0 };
 
     /// Sets up the limits for `store`. A `memory_max` of `None` selects the default, and 0 disables that limit.
     pub(crate) fn new(bytes_max: u64, memory_max: Option<u64>, store: &mut Store) -> Self {
@@ -70,12 +70,16 @@ impl Capacity {
     }
 
     /// Decides whether a client write is accepted. `growth` is called only if the store has reached a limit.
-    pub(crate) fn admit(&mut self, store: &Store, growth: impl FnOnce() -> Growth) -> Result<(), Exceeded> {
+    pub(crate) fn admit(
+        &mut self,
+        store: &Store,
+        growth: impl FnOnce() -> Growth,
+    ) -> Result<(), ExceededLimit> {
         let bytes = store.bytes();
         let memory = store.memory() as u64;
-        let over_memory = |limit| Exceeded::Memory { memory, limit };
+        let over_memory = |limit| ExceededLimit::Memory { memory, limit };
         let exceeded = match self.memory_max {
-            _ if bytes as u64 >= self.bytes_max => Exceeded::Bytes { bytes },
+            _ if bytes as u64 >= self.bytes_max => ExceededLimit::Bytes { bytes },
             Some(limit) if memory >= limit => over_memory(limit),
             _ => return Ok(()),
         };
@@ -118,17 +122,17 @@ impl Capacity {
         let (ratio, limit) = self.usage(store);
         let level = level(ratio);
         let used_percent = (ratio * 100.0) as u32;
-        if level > self.logged {
+        if level > self.logged_level {
             let state = if level == CapacityLevel::Full {
                 "full and rejects writes that would grow it"
             } else {
                 "nearly full"
             };
             warn!(target: "rumormill_node::capacity", %node, limit, used_percent, "the store is {state}; delete keys, or raise the limit on all nodes");
-            self.logged = level;
-        } else if ratio < CLEAR_RATIO && self.logged != CapacityLevel::Ok {
+            self.logged_level = level;
+        } else if ratio < CLEAR_RATIO && self.logged_level != CapacityLevel::Ok {
             info!(target: "rumormill_node::capacity", %node, limit, used_percent, "the store has free capacity again");
-            self.logged = CapacityLevel::Ok;
+            self.logged_level = CapacityLevel::Ok;
         }
     }
 }

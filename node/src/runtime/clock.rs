@@ -46,13 +46,13 @@ impl Clock {
     }
 
     /// Estimates how far a peer's clock is ahead of this one, in microseconds. The peer read its clock
-    /// between `asked` and now, so the error is at most half of that interval. Returns `None` if the response
+    /// between `requested_at` and now, so the error is at most half of that interval. Returns `None` if the response
     /// has no valid clock header.
-    pub(crate) fn compare(&self, answer: &HeaderMap, asked: Instant) -> Option<i64> {
-        let told: i64 = answer.get(CLOCK)?.to_str().ok()?.parse().ok()?;
-        let asked = asked.as_micros();
+    pub(crate) fn compare(&self, answer: &HeaderMap, requested_at: Instant) -> Option<i64> {
+        let peer_time_us: i64 = answer.get(CLOCK)?.to_str().ok()?.parse().ok()?;
+        let requested_at = requested_at.as_micros();
         let now = self.now().as_micros();
-        Some(told.saturating_sub(asked.midpoint(now).cast_signed()))
+        Some(peer_time_us.saturating_sub(requested_at.midpoint(now).cast_signed()))
     }
 
     /// Converts an engine instant to a tokio instant.
@@ -84,7 +84,7 @@ pub(crate) fn unix_at(at: SystemTime) -> Instant {
 }
 
 /// Adds the wall-clock time to the headers of a link's handshake response.
-pub(crate) fn tell(answer: &mut HeaderMap) {
+pub(crate) fn add_clock_header(answer: &mut HeaderMap) {
     answer.insert(CLOCK, HeaderValue::from(unix().as_micros()));
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct PeerClocks(VecDeque<(SocketAddr, i64)>);
 
 impl PeerClocks {
     /// Records the clock offset of the peer at `address`.
-    pub(crate) fn note(&mut self, address: SocketAddr, ahead_us: i64) {
+    pub(crate) fn record_offset(&mut self, address: SocketAddr, ahead_us: i64) {
         self.0.retain(|(known, _)| *known != address);
         self.0.truncate(PEERS_MAX - 1);
         self.0.push_front((address, ahead_us));
@@ -217,9 +217,9 @@ mod tests {
         ahead.shutdown().await;
         reader.shutdown().await;
         drop(guard);
-        let mut said = String::new();
-        log.read_to_string(&mut said).expect("text");
-        assert_eq!(said.matches("stamps from the future").count(), 1, "{said}");
+        let mut output = String::new();
+        log.read_to_string(&mut output).expect("text");
+        assert_eq!(output.matches("stamps from the future").count(), 1, "{output}");
     }
 
     #[test]
@@ -227,15 +227,15 @@ mod tests {
         let mut clocks = PeerClocks::default();
         assert_eq!(clocks.median(), None);
         let at = |port| SocketAddr::from(([127, 0, 0, 1], port));
-        clocks.note(at(1), 3_600_000_000);
+        clocks.record_offset(at(1), 3_600_000_000);
         assert_eq!(clocks.median(), Some(3_600_000_000), "there is no other");
-        clocks.note(at(2), 20);
+        clocks.record_offset(at(2), 20);
         assert_eq!(clocks.median(), Some(20), "one of the two is wrong");
-        clocks.note(at(3), 10);
+        clocks.record_offset(at(3), 10);
         assert_eq!(clocks.median(), Some(20));
-        clocks.note(at(1), 0);
+        clocks.record_offset(at(1), 0);
         assert_eq!(clocks.median(), Some(10), "the clock was corrected");
-        (10..110).for_each(|port| clocks.note(at(port), 5));
+        (10..110).for_each(|port| clocks.record_offset(at(port), 5));
         assert_eq!((clocks.0.len(), clocks.median()), (PEERS_MAX, Some(5)));
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn members(engine: &Engine<Store>, now: Instant) -> Vec<MemberView> {
         is_self: member.id == *engine.id(),
         linked: linked.contains(&member.id),
         unanswered_ms: unanswered.get(&member.id).map(|since| now.since(*since).as_millis()),
-        report: engine.reports().get(&member.id).map(|(at, said)| report(engine, *at, said)),
+        report: engine.reports().get(&member.id).map(|(at, report)| report_view(engine, *at, report)),
     };
     engine.members().iter().map(view).collect()
 }
@@ -35,18 +35,18 @@ pub(crate) fn instances(engine: &Engine<Store>) -> Vec<InstanceView> {
     engine.instances().map(|(member, instance)| InstanceView::new(member, &instance)).collect()
 }
 
-fn report(engine: &Engine<Store>, at: Instant, said: &Report) -> ReportView {
+fn report_view(engine: &Engine<Store>, at: Instant, report: &Report) -> ReportView {
     ReportView {
         at_us: engine.state().unix(at).as_micros(),
-        version: said.version,
-        store: hash(said.store.0),
-        in_sync: said.store == engine.state().version().hash,
-        active: said.active,
-        known: said.known,
-        sent_messages: said.sent_messages,
-        sent_bytes: said.sent_bytes,
-        throttled: said.throttled,
-        tokens: said.tokens,
+        version: report.version,
+        store: hash(report.store.0),
+        in_sync: report.store == engine.state().version().hash,
+        active: report.active,
+        known: report.known,
+        sent_messages: report.sent_messages,
+        sent_bytes: report.sent_bytes,
+        throttled: report.throttled,
+        tokens: report.tokens,
     }
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn extended(engine: &Engine<Store>, entry: Entry) -> ExtendedEntry {
 }
 
 /// Converts an entry to the library's type, whose numbers are limited to machine precision.
-pub(crate) fn plain(entry: Entry) -> EntryView {
+pub(crate) fn to_entry_view(entry: Entry) -> EntryView {
     let Entry { key, kind, value, author, stamp_us, expires_us, version } = entry;
     let value = serde_json::from_str(value.0.get()).unwrap_or_default();
     EntryView { key, kind, value, author, stamp_us, expires_us, version }

@@ -56,16 +56,16 @@ pub enum FlushError {
 
 /// The conditions that trigger a commit.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pace {
+pub(crate) struct CommitSchedule {
     /// Interval between commits.
-    every: Duration,
+    commit_interval: Duration,
     /// Number of pending changes that triggers an immediate commit.
     changes_max: usize,
 }
 
-impl Default for Pace {
+impl Default for CommitSchedule {
     fn default() -> Self {
-        Self { every: COMMIT_EVERY, changes_max: CHANGES_MAX }
+        Self { commit_interval: COMMIT_EVERY, changes_max: CHANGES_MAX }
     }
 }
 
@@ -84,10 +84,10 @@ struct Progress {
 #[derive(Debug, Clone)]
 pub(crate) struct DiskWatch {
     /// Number of batches taken from the store.
-    taken: Arc<AtomicU64>,
+    batches_taken: Arc<AtomicU64>,
     /// The batch that must be on disk for a shutdown to lose nothing.
-    last: Arc<OnceLock<u64>>,
-    wanted: Arc<Notify>,
+    final_batch: Arc<OnceLock<u64>>,
+    commit_requested: Arc<Notify>,
     changes_max: usize,
     progress: watch::Receiver<Progress>,
 }
@@ -96,14 +96,14 @@ impl DiskWatch {
     /// Reports the number of pending changes, and triggers a commit if there are enough.
     pub(crate) fn note_waiting(&self, changes: usize) {
         if changes >= self.changes_max {
-            self.wanted.notify_one();
+            self.commit_requested.notify_one();
         }
     }
 
     /// Waits until all earlier writes are on disk. Fails immediately while the disk is failing.
     pub(crate) async fn flush(&self) -> Result<(), FlushError> {
-        let next = self.taken.load(Ordering::SeqCst) + 1;
-        self.wanted.notify_one();
+        let next = self.batches_taken.load(Ordering::SeqCst) + 1;
+        self.commit_requested.notify_one();
         let mut progress = self.progress.clone();
         let done =
             progress.wait_for(|progress| progress.committed >= next || progress.refused.is_some()).await;
@@ -116,13 +116,13 @@ impl DiskWatch {
 
     /// Commits the last changes before a shutdown, waiting at most [`LAST_COMMIT_MAX`].
     pub(crate) async fn finish(&self) {
-        let last = *self.last.get_or_init(|| self.taken.load(Ordering::SeqCst) + 1);
-        self.wanted.notify_one();
+        let final_batch = *self.final_batch.get_or_init(|| self.batches_taken.load(Ordering::SeqCst) + 1);
+        self.commit_requested.notify_one();
         let mut progress = self.progress.clone();
         // Unlike `flush`, wait for one more attempt if the disk is failing: space may have been freed since the last.
         let failures = progress.borrow().failures;
         let attempted =
-            progress.wait_for(|progress| progress.committed >= last || progress.failures > failures);
+            progress.wait_for(|progress| progress.committed >= final_batch || progress.failures > failures);
         let _ = timeout(LAST_COMMIT_MAX, attempted).await;
         if self.final_result().is_err() {
             error!(target: "rumormill_node::disk", "failed to write the latest changes to disk before shutdown");
@@ -132,7 +132,7 @@ impl DiskWatch {
     /// Returns an error if changes that were made before [`finish`](Self::finish) are not on disk.
     pub(crate) fn final_result(&self) -> Result<(), FlushError> {
         let progress = self.progress.borrow();
-        if self.last.get().is_some_and(|last| progress.committed >= *last) {
+        if self.final_batch.get().is_some_and(|final_batch| progress.committed >= *final_batch) {
             return Ok(());
         }
         Err(progress.refused.clone().map_or(Stopped.into(), FlushError::Refused))
@@ -163,11 +163,11 @@ pub(crate) struct CommitTask {
     node: NodeId,
     disk: Disk<Folder>,
     saved: SavedInstances,
-    every: Duration,
-    taken: Arc<AtomicU64>,
+    commit_interval: Duration,
+    batches_taken: Arc<AtomicU64>,
     /// Set once a shutdown has begun.
-    last: Arc<OnceLock<u64>>,
-    wanted: Arc<Notify>,
+    final_batch: Arc<OnceLock<u64>>,
+    commit_requested: Arc<Notify>,
     progress: watch::Sender<Progress>,
 }
 
@@ -176,24 +176,45 @@ impl CommitTask {
         node: NodeId,
         disk: Disk<Folder>,
         saved: SavedInstances,
-        Pace { every, changes_max }: Pace,
+        CommitSchedule { commit_interval, changes_max }: CommitSchedule,
     ) -> (Self, DiskWatch) {
-        let taken = Arc::new(AtomicU64::new(0));
-        let wanted = Arc::new(Notify::new());
+        let batches_taken = Arc::new(AtomicU64::new(0));
+        let commit_requested = Arc::new(Notify::new());
         let (progress, watched) = watch::channel(Progress::default());
         let watch = DiskWatch {
-            taken: taken.clone(),
-            last: Arc::default(),
-            wanted: wanted.clone(),
+            batches_taken: batches_taken.clone(),
+            final_batch: Arc::default(),
+            commit_requested: commit_requested.clone(),
             changes_max,
             progress: watched,
         };
-        (Self { node, disk, saved, every, taken, last: watch.last.clone(), wanted, progress }, watch)
+        (
+            Self {
+                node,
+                disk,
+                saved,
+                commit_interval,
+                batches_taken,
+                final_batch: watch.final_batch.clone(),
+                commit_requested,
+                progress,
+            },
+            watch,
+        )
     }
 
     /// Commits changes until the node stops.
     pub(crate) async fn run<L: Listener<Store>>(self, caller: Caller<Store, L>, saver: Option<Saver>) {
-        let Self { node, mut disk, mut saved, every, taken, last, wanted, progress } = self;
+        let Self {
+            node,
+            mut disk,
+            mut saved,
+            commit_interval,
+            batches_taken,
+            final_batch,
+            commit_requested,
+            progress,
+        } = self;
         let mut rewriting = None;
         // The size of the store when the last batch was taken.
         let mut batch_size = (0, 0);
@@ -204,14 +225,14 @@ impl CommitTask {
             } else {
                 // Wait for the interval, a durable write or a burst of changes.
                 tokio::select! {
-                    _ = timeout(every, wanted.notified()) => {}
+                    _ = timeout(commit_interval, commit_requested.notified()) => {}
                     () = caller.ended() => break,
                 }
             }
             // While the disk is failing, only the failed batch is retried, because taking more changes would copy them
             // in memory. The exception is a store that has shrunk: its deletes may be what makes the commit fit.
-            let count = taken.clone();
-            let is_last = last.get().is_some();
+            let count = batches_taken.clone();
+            let is_last = final_batch.get().is_some();
             let read_instances = saved.reader(is_last);
             let pending = caller.call(move |driver| {
                 let contacts = driver.engine.contacts();
@@ -221,7 +242,7 @@ impl CommitTask {
                     return (Changes::default(), contacts, instances, batch_size);
                 }
                 count.fetch_add(1, Ordering::SeqCst);
-                let history = driver.history.as_ref().map(|history| history.cut(is_last));
+                let history = driver.history.as_ref().map(|history| history.take_batch(is_last));
                 (Changes { store: driver.engine.save(), history }, contacts, instances, size)
             });
             let Some((changes, contacts, instances, size)) = pending.await else { break };
@@ -246,7 +267,7 @@ impl CommitTask {
                         info!(target: "rumormill_node::disk", %node, "disk writes succeed again");
                     }
                     progress.send_modify(|progress| {
-                        progress.committed = taken.load(Ordering::SeqCst);
+                        progress.committed = batches_taken.load(Ordering::SeqCst);
                         progress.commits += u64::from(has_changes);
                         progress.refused = None;
                     });
@@ -266,7 +287,7 @@ impl CommitTask {
                     if caller.call(|driver| driver.engine.forget_saved()).await.is_none() {
                         break;
                     }
-                    wanted.notify_one();
+                    commit_requested.notify_one();
                 }
             }
         }
@@ -292,7 +313,7 @@ mod tests {
     async fn purge_is_on_disk_when_it_returns() {
         let directory = std::env::temp_dir().join(format!("rumormill-purge-{}", std::process::id()));
         let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&directory);
-        builder.pace.every = Duration::from_secs(24 * 3_600);
+        builder.commit_schedule.commit_interval = Duration::from_secs(24 * 3_600);
         let node = builder.start().await.expect("start");
         let contains = |file: &str, text: &str| {
             let bytes = std::fs::read(directory.join(file)).expect("read the file");
@@ -312,7 +333,8 @@ mod tests {
     async fn burst_of_changes_triggers_a_commit() {
         let folder = std::env::temp_dir().join(format!("rumormill-burst-{}", std::process::id()));
         let mut builder = Node::builder().listen("127.0.0.1:0").data_dir(&folder);
-        builder.pace = Pace { every: Duration::from_secs(24 * 3_600), changes_max: 10 };
+        builder.commit_schedule =
+            CommitSchedule { commit_interval: Duration::from_secs(24 * 3_600), changes_max: 10 };
         let node = builder.start().await.expect("start");
         let commits = async || node.status().await.expect("status").disk.expect("disk status").commits;
         for burst in 1..=3 {

@@ -8,7 +8,7 @@ use super::capacity::Capacity;
 use super::clock::{self, Clock, PeerClocks};
 use crate::history::recorder::History;
 use crate::net::faults::Faults;
-use crate::net::link::{self, Cuts, Dialled, LinkCommands, LinkEvent, Undialled};
+use crate::net::link::{self, CloseConditions, DialError, LinkCommands, LinkEvent, OutboundConnection};
 use crate::observability::floods::Floods;
 use crate::observability::log;
 use crate::rollouts::local::LocalRollouts;
@@ -89,7 +89,7 @@ pub(crate) struct Accepted {
     /// The key that authenticated the connection, if authentication is required.
     pub(crate) credential: Option<Credential>,
     /// The name of a browser client, which may send only its own updates.
-    pub(crate) guest: Option<NodeId>,
+    pub(crate) browser_peer: Option<NodeId>,
 }
 
 /// Passes accepted connections to a driver.
@@ -190,7 +190,7 @@ pub(crate) struct Driver<S: State, L> {
     pub(crate) is_draining: bool,
     pub(crate) listener: L,
     /// Set once the node is no longer a member of its cluster.
-    pub(crate) ending: watch::Sender<Option<ExitReason>>,
+    pub(crate) exit_reason: watch::Sender<Option<ExitReason>>,
     /// The node's credentials, if the cluster has a key.
     pub(crate) proofs: Option<Arc<Proofs>>,
     /// The protection level that `status` reports.
@@ -257,7 +257,7 @@ where
             peer_clocks: PeerClocks::default(),
             is_draining: false,
             listener,
-            ending: watch::Sender::new(None),
+            exit_reason: watch::Sender::new(None),
             proofs: None,
             protection: Protection::Loopback,
             capacity: Capacity::UNLIMITED,
@@ -284,7 +284,7 @@ where
         let mut batch = Vec::with_capacity(BATCH);
         self.listener.on_start(&mut self.engine, self.clock.now());
         loop {
-            self.perform();
+            self.handle_outputs();
             let deadline = self.deadline();
             let is_due = deadline.is_some_and(|at| at <= self.now());
             if is_due {
@@ -303,19 +303,19 @@ where
             };
             tokio::select! {
                 _ = mailbox.reports.recv_many(&mut batch, BATCH) => {
-                    self.follow_clock();
+                    self.detect_clock_step();
                     batch.drain(..).for_each(|event| self.on_link_event(event));
                 }
                 Some(accepted) = mailbox.accepted.recv() => {
-                    self.follow_clock();
+                    self.detect_clock_step();
                     self.accept(accepted);
                 }
                 Some(call) = mailbox.calls.recv() => {
-                    self.follow_clock();
+                    self.detect_clock_step();
                     call(&mut self);
                 }
                 () = sleep => {
-                    self.follow_clock();
+                    self.detect_clock_step();
                     // Handle queued messages first, so that a peer whose response has arrived does not time
                     // out.
                     let waiting = mailbox.reports.len();
@@ -351,7 +351,7 @@ where
 
     /// Detects a step of the system clock and reports it to the listener. This precedes each input, so that the
     /// history records the input after the step.
-    fn follow_clock(&mut self) {
+    fn detect_clock_step(&mut self) {
         let now = self.now();
         let unix = (self.machine_clock)();
         let ahead = unix.as_micros().wrapping_sub(now.as_micros()).cast_signed();
@@ -377,7 +377,7 @@ where
     fn tick(&mut self) {
         let now = self.now();
         if let Some(due) = self.watchdog.on_timeout(self.engine.due()) {
-            log::stuck(self.engine.id(), due);
+            log::timer_stuck(self.engine.id(), due);
         }
         self.engine.handle(Input::Timeout, now);
         self.rollouts.on_timeout(now);
@@ -391,7 +391,7 @@ where
         match report {
             LinkEvent::Up { link, codec, clock_offset } => {
                 if let Some(offset) = clock_offset {
-                    self.peer_clocks.note(offset.remote, offset.ahead_us);
+                    self.peer_clocks.record_offset(offset.remote, offset.ahead_us);
                 }
                 self.engine.handle(Input::LinkUp { link, codec }, now);
             }
@@ -415,7 +415,7 @@ where
             LinkEvent::Down { link, failure, reason, is_refused } => {
                 // The engine no longer knows a link that it has closed in the meantime.
                 if let Some(line) = self.links.remove(&link) {
-                    log::lost(&self.engine, &line.remote, &reason, is_refused);
+                    log::link_lost(&self.engine, &line.remote, &reason, is_refused);
                     let down = match failure {
                         Some(failure) => Input::LinkFailed { link, failure, reason },
                         None => Input::LinkDown { link, reason },
@@ -426,18 +426,24 @@ where
         }
     }
 
-    fn accept(&mut self, Accepted { socket, codec, remote, credential, guest }: Accepted) {
+    fn accept(&mut self, Accepted { socket, codec, remote, credential, browser_peer }: Accepted) {
         self.accepted += 1;
         let link = LinkId::Accepted(self.accepted);
         let (commands, inbox) = link::commands();
         self.links.insert(link, LinkHandle { commands, remote: remote.to_string() });
         let span = debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %remote);
         debug!(target: "rumormill_node::driver", parent: &span, "accepted");
-        let carried =
-            link::run_link(link, codec, socket, inbox, self.reports.clone(), Cuts { wire: None, credential });
+        let carried = link::run_link(
+            link,
+            codec,
+            socket,
+            inbox,
+            self.reports.clone(),
+            CloseConditions { network_path: None, credential },
+        );
         self.tasks.spawn(carried.instrument(span));
         let now = self.now();
-        let up = match guest {
+        let up = match browser_peer {
             Some(name) => Input::GuestUp { link, codec, name },
             None => Input::LinkUp { link, codec },
         };
@@ -447,7 +453,8 @@ where
     fn dial(&mut self, link: LinkId, address: Address) {
         let (commands, mut inbox) = link::commands();
         self.links.insert(link, LinkHandle { commands, remote: address.to_string() });
-        let wire = self.faults.as_ref().and_then(|faults| faults.wire(self.engine.id(), address.as_str()));
+        let network_path =
+            self.faults.as_ref().and_then(|faults| faults.network_path(self.engine.id(), address.as_str()));
         let reports = self.reports.clone();
         let proofs = self.proofs.clone();
         let clock = self.clock;
@@ -456,18 +463,26 @@ where
             debug_span!(target: "rumormill_node::driver", "link", id = %label(link), remote = %address);
         let dialled = async move {
             let outcome = tokio::select! {
-                outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), wire.as_ref(), &clock) => outcome,
+                outcome = link::dial(&address, own.as_ref(), proofs.as_ref(), network_path.as_ref(), &clock) => outcome,
                 () = inbox.closed() => return,
             };
             // Sending fails only if the driver has exited.
             match outcome {
-                Ok(Dialled { socket, codec, credential, clock_offset }) => {
+                Ok(OutboundConnection { socket, codec, credential, clock_offset }) => {
                     debug!(target: "rumormill_node::driver", "connected");
                     if reports.send(LinkEvent::Up { link, codec, clock_offset }).await.is_ok() {
-                        link::run_link(link, codec, socket, inbox, reports, Cuts { wire, credential }).await;
+                        link::run_link(
+                            link,
+                            codec,
+                            socket,
+                            inbox,
+                            reports,
+                            CloseConditions { network_path, credential },
+                        )
+                        .await;
                     }
                 }
-                Err(Undialled { failure, reason, is_refused }) => {
+                Err(DialError { failure, reason, is_refused }) => {
                     let _ = reports
                         .send(LinkEvent::Down { link, failure, reason: reason.into(), is_refused })
                         .await;
@@ -478,7 +493,7 @@ where
     }
 
     /// Performs all pending outputs of the engine.
-    pub(crate) fn perform(&mut self) {
+    pub(crate) fn handle_outputs(&mut self) {
         while let Some(output) = self.engine.poll() {
             match output {
                 Output::Dial { link, address } => self.dial(link, address),
@@ -487,12 +502,12 @@ where
                 Output::Event(event) => {
                     let now = self.now();
                     let node = self.engine.id();
-                    if self.floods.absorbs(node, &event, now) {
+                    if self.floods.add_to_summary(node, &event, now) {
                         debug!(target: log::TARGET, %node, ?event, "a member or a service changed");
                     } else {
                         log::event(node, &event);
                     }
-                    self.note_end(&event);
+                    self.record_exit_reason(&event);
                     self.rollouts.on_event(&event);
                     self.listener.on_event(event, &self.engine, now);
                 }
@@ -511,10 +526,10 @@ where
         (self.after_outputs)(self);
     }
 
-    fn note_end(&self, event: &Event) {
+    fn record_exit_reason(&self, event: &Event) {
         match event {
             Event::NameTaken { kept: false, address, .. } => {
-                self.ending.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
+                self.exit_reason.send_replace(Some(ExitReason::NameTaken { other: address.clone() }));
             }
             // A node that lost a name conflict also emits `Stopped`. `end` keeps the first reason.
             Event::Stopped => self.end(ExitReason::Left),
@@ -524,7 +539,7 @@ where
 
     /// Records the exit reason, unless one has already been recorded.
     fn end(&self, how: ExitReason) {
-        self.ending.send_if_modified(|ending| {
+        self.exit_reason.send_if_modified(|ending| {
             let is_first = ending.is_none();
             ending.get_or_insert(how);
             is_first
@@ -542,7 +557,7 @@ where
 
     fn close(&mut self, link: LinkId, refusal: Refusal) {
         let Some(line) = self.links.remove(&link) else { return };
-        log::closed(self.engine.id(), link, &line.remote, &refusal);
+        log::link_closed(self.engine.id(), link, &line.remote, &refusal);
         // If the task has already exited, the link is already closed.
         let _ = line.commands.close.send(refusal);
     }

@@ -2,7 +2,7 @@
 //!
 //! A node that starts without data serves requests while its first sync is still running. An operation that needs a
 //! complete store waits for the gate, which opens when the node becomes ready and never closes again. Each route
-//! declares its [`Need`], and library calls wait for the gate themselves.
+//! declares its [`SyncRequirement`], and library calls wait for the gate themselves.
 
 use rumormill_api::SyncView;
 use rumormill_core::{Engine, Store};
@@ -15,7 +15,7 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What an operation requires of the first sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum SyncRequirement {
     /// Nothing, even for a client with a token.
     Nothing,
     /// Nothing for the operation itself. A client with a token waits for the gate, because revocations are

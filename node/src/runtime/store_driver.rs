@@ -50,7 +50,7 @@ pub(crate) fn status(driver: &StoreDriver) -> StatusView {
     }
     let sent = stats.sent_total();
     let received = stats.received_total();
-    let certificate_ends = driver.proofs.as_ref().and_then(|proofs| proofs.tls().ends());
+    let certificate_ends = driver.proofs.as_ref().and_then(|proofs| proofs.tls().expires_at());
     StatusView {
         node: config.id.clone(),
         cluster: config.cluster.clone(),

@@ -82,7 +82,7 @@ impl Entry {
     }
 
     /// Returns the instance with its reported health, and without its checks.
-    pub(super) fn registered(&self) -> Instance {
+    pub(super) fn as_registered(&self) -> Instance {
         let mut instance = self.instance.clone();
         instance.service = instance.service.with_health(self.reported.health, &self.reported.output);
         instance
@@ -90,7 +90,7 @@ impl Entry {
 
     /// Returns the instance with the worst result of its own checks and those of the node. Released nodes and DNS
     /// rely on that health and on `maintenance` alone.
-    pub(super) fn combined(&self, node_checks: &[CheckResult], outputs: Outputs) -> Instance {
+    pub(super) fn with_check_results(&self, node_checks: &[CheckResult], outputs: Outputs) -> Instance {
         let mut instance = self.instance.clone();
         let mut results: Vec<CheckResult> = self.checks.iter().map(|check| check.result(outputs)).collect();
         if self.shows_reported() {

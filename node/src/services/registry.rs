@@ -165,12 +165,12 @@ impl Registry {
 
     /// Returns an instance with the combined health of its own checks.
     pub(crate) fn instance(&self, id: &str) -> Option<Instance> {
-        self.table.entry(id).map(|entry| entry.combined(&[], Outputs::Latest))
+        self.table.entry(id).map(|entry| entry.with_check_results(&[], Outputs::Latest))
     }
 
     /// Returns all instances with the combined health of their own checks, ordered by ID.
     pub(crate) fn instances(&self) -> impl Iterator<Item = Instance> {
-        self.table.entries().map(|entry| entry.combined(&[], Outputs::Latest))
+        self.table.entries().map(|entry| entry.with_check_results(&[], Outputs::Latest))
     }
 
     /// Returns the ID of the instance that has this check.
@@ -244,7 +244,7 @@ impl Registry {
         if has_ttl && self.is_reported_id_taken(&entry) {
             return Err(InvalidMetadata::DuplicateCheck);
         }
-        self.claim(Some(id), &old, &entry.checks)?;
+        self.claim_check_ids(Some(id), &old, &entry.checks)?;
         self.table.store(entry);
         Ok(())
     }
@@ -253,7 +253,7 @@ impl Registry {
     pub(super) fn admit_node(&mut self, node: NodeChecks) -> Result<(), InvalidMetadata> {
         check_reason(node.maintenance.as_deref().unwrap_or_default())?;
         let old = self.table.node().checks.clone();
-        self.claim(None, &old, &node.checks)?;
+        self.claim_check_ids(None, &old, &node.checks)?;
         self.table.store_node(node);
         Ok(())
     }
@@ -271,7 +271,12 @@ impl Registry {
 
     /// Prepares to replace the checks of an instance or of the node. As in Consul, a check that is registered through
     /// its API moves from its previous owner.
-    fn claim(&mut self, owner: Option<&str>, old: &[Check], new: &[Check]) -> Result<(), InvalidMetadata> {
+    fn claim_check_ids(
+        &mut self,
+        owner: Option<&str>,
+        old: &[Check],
+        new: &[Check],
+    ) -> Result<(), InvalidMetadata> {
         limits::check_counts(&self.table, old, new, self.network_checks_max)?;
         let definitions = new.iter().map(|check| &check.definition);
         let added = definitions.filter(|definition| position(old, &definition.id).is_none());

@@ -4,7 +4,7 @@
 //! not know it ignore it. It exists only once an instance has been saved.
 
 use super::registry::Registry;
-use super::snapshot::Snapshot;
+use super::snapshot::SavedRegistry;
 use super::table::Revisions;
 use crate::os::atomic_file::{Draft, PRIVATE};
 use crate::runtime::clock;
@@ -32,7 +32,7 @@ pub(crate) struct SavedInstances {
 /// New contents of the file.
 #[derive(Debug)]
 pub(crate) struct Update {
-    snapshot: Snapshot,
+    snapshot: SavedRegistry,
     revisions: Revisions,
     taken_at: Instant,
 }
@@ -70,7 +70,11 @@ impl SavedInstances {
             if revisions.saved == saved.saved && !saves_renewals {
                 return None;
             }
-            Some(Update { snapshot: Snapshot::take(registry, clock::unix(), now), revisions, taken_at: now })
+            Some(Update {
+                snapshot: SavedRegistry::take(registry, clock::unix(), now),
+                revisions,
+                taken_at: now,
+            })
         }
     }
 
@@ -88,5 +92,5 @@ impl SavedInstances {
 }
 
 fn parse(bytes: &[u8], now: Instant) -> Result<Registry, Box<dyn Error>> {
-    serde_json::from_slice::<Snapshot>(bytes)?.restore(clock::unix(), now)
+    serde_json::from_slice::<SavedRegistry>(bytes)?.restore(clock::unix(), now)
 }

@@ -21,7 +21,7 @@ const FORMAT: u32 = 1;
 const NEEDS_NEWER_VERSION: &str = "its checks need a newer version of Rumormill; register it again";
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Snapshot {
+pub(super) struct SavedRegistry {
     format: u32,
     /// All instances, as version 0.2.0 should restore them.
     instances: Vec<Instance>,
@@ -50,7 +50,7 @@ struct SavedCheck {
     remaining_us: u64,
 }
 
-impl Snapshot {
+impl SavedRegistry {
     /// Takes a snapshot. `unix` is the wall-clock time that corresponds to `now`.
     pub(super) fn take(registry: &Registry, unix: Instant, now: Instant) -> Self {
         let save = |checks: &[Check]| checks.iter().map(|check| SavedCheck::new(check, now)).collect();
@@ -65,12 +65,12 @@ impl Snapshot {
         };
         let node_results = registry.table.node_results(Outputs::Latest);
         for entry in registry.table.entries().filter(|entry| entry.instance.persist) {
-            let mut released = entry.combined(&node_results, Outputs::Latest);
+            let mut released = entry.with_check_results(&node_results, Outputs::Latest);
             if !released.checks.is_empty() {
                 released.checks.clear();
                 released.service = released.service.with_health(Health::Down, NEEDS_NEWER_VERSION);
             }
-            let instance = entry.registered();
+            let instance = entry.as_registered();
             if instance != released || !entry.checks.is_empty() {
                 snapshot
                     .checked

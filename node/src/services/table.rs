@@ -108,7 +108,7 @@ impl Table {
         self.compare_checks(&old_checks, &mut entry.checks, is_saved);
         self.deadline = entry.all_checks().filter_map(Check::deadline).chain(self.deadline).min();
 
-        let combined = entry.combined(&self.node_results(Outputs::Published), Outputs::Published);
+        let combined = entry.with_check_results(&self.node_results(Outputs::Published), Outputs::Published);
         if self.published.get(&id).map(Arc::as_ref) != Some(&combined) {
             self.published.insert(id.clone(), Arc::new(combined));
             self.revisions.published += 1;
@@ -127,7 +127,8 @@ impl Table {
         let results = self.node_results(Outputs::Published);
         if results != old_results {
             for (id, entry) in &self.entries {
-                self.published.insert(id.clone(), Arc::new(entry.combined(&results, Outputs::Published)));
+                self.published
+                    .insert(id.clone(), Arc::new(entry.with_check_results(&results, Outputs::Published)));
             }
             self.revisions.published += 1;
         }

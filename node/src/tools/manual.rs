@@ -35,7 +35,7 @@ pub const EXCHANGE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs
 #[derive(Debug)]
 pub struct ManualCluster {
     nodes: Vec<ManualNode>,
-    heard: mpsc::Receiver<Heard>,
+    events: mpsc::Receiver<Heard>,
 }
 
 #[derive(Debug)]
@@ -73,14 +73,14 @@ pub struct Exchange {
 #[derive(Debug)]
 struct EventForwarder {
     node: NodeId,
-    heard: mpsc::Sender<Heard>,
+    events: mpsc::Sender<Heard>,
 }
 
 impl Listener<Text> for EventForwarder {
     fn on_event(&mut self, event: Event, engine: &Engine<Text>, _now: Instant) {
-        let heard = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
+        let events = Heard { node: self.node.clone(), event, value: engine.state().value().to_owned() };
         // The queue is read only during an exchange, so events between exchanges may be dropped.
-        let _ = self.heard.try_send(heard);
+        let _ = self.events.try_send(events);
     }
 }
 
@@ -111,7 +111,7 @@ impl ManualCluster {
             Member::new(id.clone(), generation, Status::Alive, Some(address(local)))
         };
         let members: Members = bound.iter().map(record).collect();
-        let (sender, heard) = mpsc::channel(EVENTS_MAX);
+        let (sender, events) = mpsc::channel(EVENTS_MAX);
         let mut nodes = Vec::new();
         for (seed, (id, local, socket)) in bound.into_iter().enumerate() {
             let config = EngineConfig {
@@ -125,7 +125,7 @@ impl ManualCluster {
             let text = Text::new(id.clone(), generation);
             let seed = generation.0.wrapping_add(seed as u64);
             let engine = Engine::with_members(config, text, members.clone(), seed, clock.now())?;
-            let forwarder = EventForwarder { node: id.clone(), heard: sender.clone() };
+            let forwarder = EventForwarder { node: id.clone(), events: sender.clone() };
             let (driver, caller, acceptor) = Driver::new(engine, clock, forwarder, None);
             tokio::spawn(driver.run());
             let serving = Arc::new(Semaphore::new(0));
@@ -138,7 +138,7 @@ impl ManualCluster {
             });
             nodes.push(ManualNode { id, local, caller, serving });
         }
-        Ok(Self { nodes, heard })
+        Ok(Self { nodes, events })
     }
 
     /// Returns the nodes' names and listen addresses, in order.
@@ -178,18 +178,19 @@ impl ManualCluster {
     /// # Errors
     /// Fails if a node has stopped.
     pub async fn send(&mut self, at: usize) -> Result<Option<Exchange>, Stopped> {
-        while self.heard.try_recv().is_ok() {}
+        while self.events.try_recv().is_ok() {}
         let sender = &self.nodes[at];
-        let asked = sender
+        let selected_peer = sender
             .call(|driver| {
                 let now = driver.now();
                 driver.engine.gossip_once(now)
             })
             .await?;
-        let Some(peer) = asked else { return Ok(None) };
+        let Some(peer) = selected_peer else { return Ok(None) };
         let receiver = self.nodes.iter().find(|node| node.id == peer).expect("peers are in the cluster");
         let mut steps = Vec::new();
-        let followed = timeout(EXCHANGE_TIMEOUT, follow(&mut self.heard, sender, receiver, &mut steps)).await;
+        let followed =
+            timeout(EXCHANGE_TIMEOUT, collect_exchange(&mut self.events, sender, receiver, &mut steps)).await;
         let complete = match followed {
             Ok(outcome) => outcome?,
             Err(_) => false,
@@ -220,8 +221,8 @@ impl ManualNode {
 }
 
 /// Collects the events of both nodes until the receiver is up to date. Returns `false` if the link failed.
-async fn follow(
-    heard: &mut mpsc::Receiver<Heard>,
+async fn collect_exchange(
+    events: &mut mpsc::Receiver<Heard>,
     sender: &ManualNode,
     receiver: &ManualNode,
     steps: &mut Vec<Heard>,
@@ -230,7 +231,7 @@ async fn follow(
     loop {
         let next = match early.pop_front() {
             Some(step) => Some(step),
-            None => heard.recv().await,
+            None => events.recv().await,
         };
         let Some(step) = next else { return Ok(false) };
         let node = step.node.clone();
@@ -243,7 +244,7 @@ async fn follow(
                     // The driver handles the digest before the next call, so any response has been sent once
                     // this call returns.
                     sender.call(|_| ()).await?;
-                    early.extend(drained(heard));
+                    early.extend(drain_events(events));
                     !early
                         .iter()
                         .any(|step| matches!(step.event, Event::Sent { kind: MessageKind::Delta, .. }))
@@ -259,14 +260,14 @@ async fn follow(
         if over {
             receiver.call(|_| ()).await?;
             steps.extend(early);
-            steps.extend(drained(heard));
+            steps.extend(drain_events(events));
             return Ok(true);
         }
     }
 }
 
-fn drained(heard: &mut mpsc::Receiver<Heard>) -> impl Iterator<Item = Heard> {
-    std::iter::from_fn(|| heard.try_recv().ok())
+fn drain_events(events: &mut mpsc::Receiver<Heard>) -> impl Iterator<Item = Heard> {
+    std::iter::from_fn(|| events.try_recv().ok())
 }
 
 /// Returns settings that disable automatic gossip in practice, by delaying rounds and probes for an hour.

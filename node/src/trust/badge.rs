@@ -23,7 +23,7 @@ const LENGTH: usize = 8;
 
 /// Issues a badge with a random name. It is signed with every active key, so any node that shares one of the
 /// keys accepts it.
-pub(crate) fn draw(proofs: Option<&Proofs>) -> String {
+pub(crate) fn issue(proofs: Option<&Proofs>) -> String {
     let entropy = random::bytes::<LENGTH>();
     let letters = entropy.iter().map(|entropy| char::from(LETTERS[usize::from(entropy % 32)]));
     let name: String = PREFIX.chars().chain(letters).collect();
@@ -73,13 +73,13 @@ mod tests {
             (None, Some(&before), false),
             (None, None, true),
         ] {
-            let badge = draw(drawn);
+            let badge = issue(drawn);
             let name = badge.split('.').next().and_then(|name| NodeId::new(name).ok());
             let expected = if is_good { name } else { None };
             assert_eq!(check(&badge, checked), expected, "{badge}");
         }
-        let mine = draw(Some(&before));
-        let other = draw(Some(&before));
+        let mine = issue(Some(&before));
+        let other = issue(Some(&before));
         let name = mine.split('.').next().expect("a name");
         let (_, proof) = other.split_once('.').expect("a proof");
         for forged in [name, &format!("{name}."), &format!("{name}.{proof}"), &mine[1..], ""] {

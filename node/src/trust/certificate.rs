@@ -5,7 +5,7 @@
 //! must not stop a cluster.
 
 use super::proof::Proofs;
-use super::tls::{Ca, Tls, certified, checked};
+use super::tls::{Ca, Tls, certified_key, checked};
 use rumormill_core::NodeId;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -116,7 +116,7 @@ impl CertificateFiles {
             )
         };
         let key = PrivateKeyDer::from_pem_slice(&texts.key).map_err(no_key)?;
-        let own = certified(chain.clone(), key).map_err(|error| match error {
+        let own = certified_key(chain.clone(), key).map_err(|error| match error {
             Error::InconsistentKeys(_) => {
                 CertificateError::Mismatch { cert: self.cert.clone(), key: self.key.clone() }
             }
@@ -135,7 +135,7 @@ impl CertificateFiles {
         let unreadable = |error| {
             file_error(&self.cert, format!("failed to read the expiry date ({})", describe_error(&error)))
         };
-        let ends = ends(&chain[0]).map_err(unreadable)?;
+        let expires_at = expires_at(&chain[0]).map_err(unreadable)?;
         let ca = self.ca.as_ref().zip(texts.ca.as_ref()).map(|(path, text)| {
             let ca = Ca::new(certificates(path, text)?).map_err(|error| {
                 file_error(path, format!("invalid CA certificate ({})", describe_error(&error)))
@@ -148,7 +148,7 @@ impl CertificateFiles {
             ca.check(&chain).map_err(unsigned)?;
             Ok(ca)
         });
-        Ok(Tls::new(own, Some(ends), ca.transpose()?))
+        Ok(Tls::new(own, Some(expires_at), ca.transpose()?))
     }
 }
 
@@ -182,7 +182,7 @@ fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>
 ///
 /// The verifier checks the dates first and includes the expiry time in its error. Verifying at the latest
 /// possible time therefore yields it without a second X.509 parser.
-fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
+fn expires_at(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
     let after_all = UnixTime::since_unix_epoch(Duration::MAX);
     match checked(&RootCertStore::empty(), certificate, &[], after_all) {
         Err(Error::InvalidCertificate(Flaw::ExpiredContext { not_after, .. })) => {
@@ -197,7 +197,7 @@ fn ends(certificate: &CertificateDer<'_>) -> Result<SystemTime, Error> {
 pub(crate) struct Certificate {
     files: CertificateFiles,
     /// The result of the most recent read.
-    read: Result<Contents, CertificateError>,
+    last_read: Result<Contents, CertificateError>,
 }
 
 impl Certificate {
@@ -205,18 +205,18 @@ impl Certificate {
     pub(crate) fn read(files: CertificateFiles) -> Result<(Self, Tls), CertificateError> {
         let texts = files.read()?;
         let tls = files.tls(&texts)?;
-        Ok((Self { files, read: Ok(texts) }, tls))
+        Ok((Self { files, last_read: Ok(texts) }, tls))
     }
 
     /// Reads the files again. Returns the new TLS configuration or an error if they have changed, and `None`
     /// otherwise.
-    fn changed(&mut self) -> Option<Result<Tls, CertificateError>> {
+    fn reload_if_changed(&mut self) -> Option<Result<Tls, CertificateError>> {
         let read = self.files.read();
-        if read == self.read {
+        if read == self.last_read {
             return None;
         }
-        self.read = read;
-        Some(self.read.as_ref().map_err(Clone::clone).and_then(|texts| self.files.tls(texts)))
+        self.last_read = read;
+        Some(self.last_read.as_ref().map_err(Clone::clone).and_then(|texts| self.files.tls(texts)))
     }
 
     /// Reloads the certificate when its files change and warns before it expires, until `stopping` resolves.
@@ -233,19 +233,19 @@ impl Certificate {
             let left = proofs.tls().left(SystemTime::now()).unwrap_or(Duration::MAX);
             if left < RENEW_BEFORE && warned.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
                 let days = left.as_secs() / (24 * 3_600);
-                let ends =
+                let expiry_text =
                     if left.is_zero() { "has expired".to_owned() } else { format!("expires in {days} days") };
-                warn!(%node, cert, "the node's certificate {ends}; renew it, because browsers reject expired certificates");
+                warn!(%node, cert, "the node's certificate {expiry_text}; renew it, because browsers reject expired certificates");
                 warned = Some(Instant::now());
             }
             tokio::select! {
                 () = sleep(self.files.look_every) => {}
                 () = &mut stopping => return,
             }
-            match self.changed() {
+            match self.reload_if_changed() {
                 None => {}
                 Some(Ok(tls)) => {
-                    proofs.exchange_tls(tls);
+                    proofs.replace_tls(tls);
                     warned = None;
                     info!(%node, cert, "reloaded the certificate");
                 }
@@ -267,13 +267,13 @@ mod tests {
         let write = |text: &str| fs::write(&path, text).expect("a file for the test");
         write("good");
         let files = CertificateFiles::new(&path, &path);
-        let mut certificate = Certificate { read: files.read(), files };
-        assert!(certificate.changed().is_none());
+        let mut certificate = Certificate { last_read: files.read(), files };
+        assert!(certificate.reload_if_changed().is_none());
         write("bad");
-        assert!(matches!(certificate.changed(), Some(Err(_))));
-        assert!(certificate.changed().is_none());
+        assert!(matches!(certificate.reload_if_changed(), Some(Err(_))));
+        assert!(certificate.reload_if_changed().is_none());
         fs::remove_file(&path).expect("the test owns the file");
-        assert!(matches!(certificate.changed(), Some(Err(_))));
-        assert!(certificate.changed().is_none());
+        assert!(matches!(certificate.reload_if_changed(), Some(Err(_))));
+        assert!(certificate.reload_if_changed().is_none());
     }
 }

@@ -48,7 +48,7 @@ impl Introduction {
     /// Fails if the server has none of the cluster keys.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<Option<Credential>, NoKey> {
         let Some((proofs, binding)) = &self.0 else { return Ok(None) };
-        headers.get(KEY).and_then(|answer| proofs.checked(answer, binding)).map(Some).ok_or(NoKey)
+        headers.get(KEY).and_then(|answer| proofs.verify_server_proof(answer, binding)).map(Some).ok_or(NoKey)
     }
 }
 

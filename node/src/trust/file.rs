@@ -69,12 +69,12 @@ pub fn default_path() -> Option<PathBuf> {
 /// # Errors
 /// Fails if the file is unreadable, invalid, or writable by other users.
 pub fn read(path: &Path) -> Result<Keys, KeyFileError> {
-    let (text, others) = text(path)?;
-    if let Others::Read = others {
+    let (text, others) = read_text(path)?;
+    if let OtherUsersAccess::Read = others {
         let path = path.display();
         warn!("the key file {path} is readable by all users; run `chmod o-r {path}`");
     }
-    parsed(path, &text)
+    parse_keys(path, &text)
 }
 
 /// Reads a key file like [`read`], but without the warning. Use it for polling.
@@ -82,22 +82,22 @@ pub fn read(path: &Path) -> Result<Keys, KeyFileError> {
 /// # Errors
 /// See [`read`].
 pub fn read_again(path: &Path) -> Result<Keys, KeyFileError> {
-    parsed(path, &text(path)?.0)
+    parse_keys(path, &read_text(path)?.0)
 }
 
-fn parsed(path: &Path, text: &str) -> Result<Keys, KeyFileError> {
+fn parse_keys(path: &Path, text: &str) -> Result<Keys, KeyFileError> {
     text.parse().map_err(|source| KeyFileError::Content { path: path.to_owned(), source })
 }
 
-fn text(path: &Path) -> Result<(String, Others), KeyFileError> {
+fn read_text(path: &Path) -> Result<(String, OtherUsersAccess), KeyFileError> {
     let hint = "specify a file created by `rumormill keygen`";
     let failed = |source| KeyFileError::System { path: path.to_owned(), source, hint };
     let file = File::open(path).map_err(failed)?;
     if file.metadata().map_err(failed)?.is_dir() {
         return Err(failed(io::ErrorKind::IsADirectory.into()));
     }
-    let others = others_may(&file).map_err(failed)?;
-    if let Others::Write = others {
+    let others = other_users_access(&file).map_err(failed)?;
+    if let OtherUsersAccess::Write = others {
         return Err(KeyFileError::Writable { path: path.to_owned() });
     }
     let mut text = String::new();
@@ -118,7 +118,7 @@ pub fn create(path: &Path) -> Result<(), KeyFileError> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(failed)?;
     }
-    let beside = write_beside(path, &described(&Key::random()), None)?;
+    let beside = write_beside(path, &format_key_entry(&Key::random()), None)?;
     // A hard link is atomic and, unlike a rename, never replaces a file that another process created
     // concurrently.
     let linked = fs::hard_link(beside.path(), path).or_else(|source| match source.kind() {
@@ -138,9 +138,9 @@ pub fn create(path: &Path) -> Result<(), KeyFileError> {
 /// # Errors
 /// Fails if the file cannot be read or written, or if its content is invalid.
 pub fn add(path: &Path) -> Result<(), KeyFileError> {
-    let (old, _) = text(path)?;
-    let new = format!("{}\n{}", old.trim_end(), described(&Key::random()));
-    parsed(path, &new)?;
+    let (old, _) = read_text(path)?;
+    let new = format!("{}\n{}", old.trim_end(), format_key_entry(&Key::random()));
+    parse_keys(path, &new)?;
     // Replace the target of a symbolic link, not the link itself.
     let path = fs::canonicalize(path).map_err(|source| cannot_write(path, source))?;
     write_beside(&path, &new, Some(&path))?.replace(&path).map_err(|source| cannot_write(&path, source))
@@ -158,7 +158,7 @@ pub fn read_or_create(path: &Path) -> Result<Keys, KeyFileError> {
     }
 }
 
-fn described(key: &Key) -> String {
+fn format_key_entry(key: &Key) -> String {
     let text = key.to_secret_text();
     format!("# Rumormill cluster key. It grants full access to the cluster. One key per line.\n{text}\n")
 }
@@ -175,7 +175,7 @@ fn cannot_write(path: &Path, source: io::Error) -> KeyFileError {
 }
 
 /// The access that users other than the owner have to a file.
-enum Others {
+enum OtherUsersAccess {
     Nothing,
     Read,
     Write,
@@ -183,18 +183,18 @@ enum Others {
 
 /// Group read access is not reported, because containers use it to read secrets that root owns.
 #[cfg(unix)]
-fn others_may(file: &File) -> io::Result<Others> {
+fn other_users_access(file: &File) -> io::Result<OtherUsersAccess> {
     let mode = std::os::unix::fs::PermissionsExt::mode(&file.metadata()?.permissions());
     Ok(match mode {
-        mode if mode & 0o022 != 0 => Others::Write,
-        mode if mode & 0o004 != 0 => Others::Read,
-        _ => Others::Nothing,
+        mode if mode & 0o022 != 0 => OtherUsersAccess::Write,
+        mode if mode & 0o004 != 0 => OtherUsersAccess::Read,
+        _ => OtherUsersAccess::Nothing,
     })
 }
 
 #[cfg(not(unix))]
-fn others_may(_: &File) -> io::Result<Others> {
-    Ok(Others::Nothing)
+fn other_users_access(_: &File) -> io::Result<OtherUsersAccess> {
+    Ok(OtherUsersAccess::Nothing)
 }
 
 #[cfg(test)]

@@ -50,7 +50,7 @@ const ID_BYTES: usize = 8;
 pub(super) type Id = [u8; ID_BYTES];
 
 /// The keys that are derived from one cluster key and the cluster name.
-struct Derived {
+struct DerivedKeys {
     id: Id,
     /// Signs the client's proof.
     dial: hmac::Key,
@@ -63,22 +63,23 @@ struct Derived {
 }
 
 /// An HKDF output length in bytes.
-struct Length(usize);
+struct OutputLength(usize);
 
-impl KeyType for Length {
+impl KeyType for OutputLength {
     fn len(&self) -> usize {
         self.0
     }
 }
 
-impl Derived {
+impl DerivedKeys {
     /// Derives the keys with HKDF-SHA256 (RFC 5869). The cluster name is an input, so two clusters that share
     /// a key remain isolated.
     fn new(key: &Key, cluster: &str) -> Self {
         let secret = Salt::new(HKDF_SHA256, &[]).extract(key.bytes());
         let fill = |purpose: &str, bytes: &mut [u8]| {
             let info = [PROTOCOL, purpose.as_bytes(), &[0], cluster.as_bytes()];
-            let derived = secret.expand(&info, Length(bytes.len())).and_then(|derived| derived.fill(bytes));
+            let derived =
+                secret.expand(&info, OutputLength(bytes.len())).and_then(|derived| derived.fill(bytes));
             derived.expect("the length is within the HKDF limit");
         };
         let mac_key = |purpose| {
@@ -98,7 +99,7 @@ impl Derived {
     }
 
     /// Builds a string from this key's ID with `text`, and appends its signature.
-    fn signed(&self, text: impl FnOnce(&str) -> String) -> String {
+    fn sign(&self, text: impl FnOnce(&str) -> String) -> String {
         let text = text(&BASE64URL_NOPAD.encode(&self.id));
         let mac = hmac::sign(&self.token, text.as_bytes());
         format!("{text}.{}", BASE64URL_NOPAD.encode(mac.as_ref()))
@@ -106,18 +107,18 @@ impl Derived {
 }
 
 /// A decoded, unverified proof.
-struct Sent {
+struct UnverifiedProof {
     id: Vec<u8>,
     mac: Vec<u8>,
 }
 
 /// Parses the proofs in a header, skipping malformed entries.
-fn sent(header: &HeaderValue) -> Vec<Sent> {
+fn parse_proofs(header: &HeaderValue) -> Vec<UnverifiedProof> {
     let text = header.to_str().unwrap_or_default();
     let read = |proof: &str| {
         let (id, mac) = proof.trim().split_once('.')?;
         let decode = |text: &str| BASE64URL_NOPAD.decode(text.as_bytes()).ok();
-        Some(Sent { id: decode(id)?, mac: decode(mac)? })
+        Some(UnverifiedProof { id: decode(id)?, mac: decode(mac)? })
     };
     text.split(',').take(KEYS_MAX).filter_map(read).collect()
 }
@@ -125,7 +126,7 @@ fn sent(header: &HeaderValue) -> Vec<Sent> {
 /// Creates and verifies proofs with the active cluster keys, which can change at run time.
 pub(crate) struct Proofs {
     cluster: String,
-    keys: watch::Sender<Vec<Derived>>,
+    keys: watch::Sender<Vec<DerivedKeys>>,
     /// IDs of revoked tokens. Entries are never removed.
     revoked: watch::Sender<BTreeSet<TokenId>>,
     /// The TLS configuration for new connections.
@@ -242,7 +243,7 @@ impl Proofs {
     }
 
     pub(crate) fn new(keys: &Keys, cluster: &str) -> Self {
-        let keys = watch::Sender::new(derived(keys, cluster));
+        let keys = watch::Sender::new(derive_keys(keys, cluster));
         let revoked = watch::Sender::default();
         Self { cluster: cluster.to_owned(), keys, revoked, tls: watch::Sender::default() }
     }
@@ -253,7 +254,7 @@ impl Proofs {
     }
 
     /// Replaces the TLS configuration for new connections. Open connections are unaffected.
-    pub(crate) fn exchange_tls(&self, tls: Tls) {
+    pub(crate) fn replace_tls(&self, tls: Tls) {
         self.tls.send_replace(tls);
     }
 
@@ -277,13 +278,13 @@ impl Proofs {
     }
 
     /// Signs a string with the newest key. `text` builds the string from that key's ID.
-    pub(super) fn signed(&self, text: impl FnOnce(&str) -> String) -> String {
-        self.keys.borrow().last().expect("there is at least one key").signed(text)
+    pub(super) fn sign(&self, text: impl FnOnce(&str) -> String) -> String {
+        self.keys.borrow().last().expect("there is at least one key").sign(text)
     }
 
     /// Signs a string with the given key. Returns `None` if the key is no longer active.
-    pub(super) fn signed_with(&self, key: Id, text: impl FnOnce(&str) -> String) -> Option<String> {
-        self.keys.borrow().iter().find(|known| known.id == key).map(|key| key.signed(text))
+    pub(super) fn sign_with_key(&self, key: Id, text: impl FnOnce(&str) -> String) -> Option<String> {
+        self.keys.borrow().iter().find(|known| known.id == key).map(|key| key.sign(text))
     }
 
     /// Returns the ID of the active key that signed `signed`, if any.
@@ -302,7 +303,7 @@ impl Proofs {
 
     /// Replaces the active keys, which closes the connections that a removed key authenticated.
     pub(crate) fn exchange(&self, keys: &Keys) {
-        self.keys.send_replace(derived(keys, &self.cluster));
+        self.keys.send_replace(derive_keys(keys, &self.cluster));
     }
 
     /// Returns the client's header value, which contains one proof for each key.
@@ -319,32 +320,36 @@ impl Proofs {
         binding: &Binding,
     ) -> Option<(HeaderValue, Credential)> {
         let keys = self.keys.borrow();
-        let matched = matched(&keys, offer, binding, |key| &key.dial)?;
+        let matched = find_matching_key(&keys, offer, binding, |key| &key.dial)?;
         let credential = self.credential(matched.id, None);
         Some((header(&matched.prove(&matched.accept, binding)), credential))
     }
 
     /// Verifies the server's proof and returns the credential for the shared key. The client must send nothing else
     /// until this succeeds.
-    pub(crate) fn checked(self: &Arc<Self>, answer: &HeaderValue, binding: &Binding) -> Option<Credential> {
+    pub(crate) fn verify_server_proof(
+        self: &Arc<Self>,
+        answer: &HeaderValue,
+        binding: &Binding,
+    ) -> Option<Credential> {
         let keys = self.keys.borrow();
-        let matched = matched(&keys, answer, binding, |key| &key.accept)?;
+        let matched = find_matching_key(&keys, answer, binding, |key| &key.accept)?;
         Some(self.credential(matched.id, None))
     }
 }
 
-fn derived(keys: &Keys, cluster: &str) -> Vec<Derived> {
-    keys.iter().map(|key| Derived::new(key, cluster)).collect()
+fn derive_keys(keys: &Keys, cluster: &str) -> Vec<DerivedKeys> {
+    keys.iter().map(|key| DerivedKeys::new(key, cluster)).collect()
 }
 
-fn matched<'a>(
-    keys: &'a [Derived],
+fn find_matching_key<'a>(
+    keys: &'a [DerivedKeys],
     header: &HeaderValue,
     binding: &Binding,
-    with: impl Fn(&Derived) -> &hmac::Key,
-) -> Option<&'a Derived> {
-    let sent = sent(header);
-    let is_proved = |key: &&Derived| {
+    with: impl Fn(&DerivedKeys) -> &hmac::Key,
+) -> Option<&'a DerivedKeys> {
+    let sent = parse_proofs(header);
+    let is_proved = |key: &&DerivedKeys| {
         // `verify` runs in constant time.
         let mut same = sent.iter().filter(|sent| sent.id == key.id);
         same.any(|sent| hmac::verify(with(key), binding.as_ref(), &sent.mac).is_ok())
@@ -382,7 +387,10 @@ mod tests {
             let listener = proofs(listener, "a");
             let answer = listener.answer(&dialler.offer(&here), &here);
             assert_eq!(answer.is_some(), is_known);
-            assert_eq!(answer.is_some_and(|(answer, _)| dialler.checked(&answer, &here).is_some()), is_known);
+            assert_eq!(
+                answer.is_some_and(|(answer, _)| dialler.verify_server_proof(&answer, &here).is_some()),
+                is_known
+            );
         };
         check(&[&old], &[&old], true);
         // Every stage of a key rotation.
@@ -403,10 +411,10 @@ mod tests {
         let offer = ours.offer(&here);
         assert!(ours.answer(&offer, &there).is_none(), "recorded on another connection");
         assert!(others.answer(&offer, &here).is_none(), "for another cluster");
-        assert!(ours.checked(&offer, &here).is_none(), "reflected to the client");
+        assert!(ours.verify_server_proof(&offer, &here).is_none(), "reflected to the client");
         let (answer, _) = ours.answer(&offer, &here).expect("the proof is valid");
         assert!(ours.answer(&answer, &here).is_none(), "a server proof used as a client proof");
-        assert!(ours.checked(&answer, &there).is_none());
+        assert!(ours.verify_server_proof(&answer, &there).is_none());
     }
 
     #[tokio::test]

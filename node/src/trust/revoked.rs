@@ -8,12 +8,12 @@ use rumormill_core::Store;
 pub const REVOKED_PREFIX: &str = "rumormill:revoked:";
 
 /// Returns the ID of the token that `key` revokes, or `None` if the key is not a revocation.
-pub(crate) fn token_under(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
+pub(crate) fn revoked_token_id(key: &str) -> Option<Result<TokenId, InvalidTokenId>> {
     key.strip_prefix(REVOKED_PREFIX).map(str::parse)
 }
 
 /// Applies all revocations that the store contains.
-pub(crate) fn recall_revoked(store: &Store, proofs: &Proofs) {
-    let revoked = store.iter_from(REVOKED_PREFIX).map_while(|entry| token_under(entry.key.as_str()));
+pub(crate) fn apply_stored_revocations(store: &Store, proofs: &Proofs) {
+    let revoked = store.iter_from(REVOKED_PREFIX).map_while(|entry| revoked_token_id(entry.key.as_str()));
     revoked.flatten().for_each(|token| proofs.revoke(token));
 }

@@ -145,7 +145,7 @@ fn algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
 }
 
 /// Pairs a certificate chain with its private key. Fails if they do not match.
-pub(super) fn certified(
+pub(super) fn certified_key(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<CertifiedKey, Error> {
@@ -159,17 +159,17 @@ static SELF_SIGNED: LazyLock<Tls> = LazyLock::new(|| {
     params.distinguished_name = rcgen::DistinguishedName::new();
     let certificate = params.self_signed(&pair).expect("a certificate without names can be signed");
     let key = PrivateKeyDer::try_from(pair.serialize_der()).expect("rcgen produces a supported key format");
-    let own = certified(vec![certificate.der().clone()], key).expect("the key matches the certificate");
+    let own = certified_key(vec![certificate.der().clone()], key).expect("the key matches the certificate");
     Tls::new(own, None, None)
 });
 
 /// The client and server TLS configuration of a node or API client. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Tls {
-    listening: Arc<ServerConfig>,
+    server_config: Arc<ServerConfig>,
     connector: TlsConnector,
     ca: Option<Arc<Ca>>,
-    ends: Option<SystemTime>,
+    expires_at: Option<SystemTime>,
 }
 
 impl Default for Tls {
@@ -180,19 +180,19 @@ impl Default for Tls {
 
 impl Tls {
     /// Creates a configuration that presents `own` both as a client and as a server, and verifies peers
-    /// against `ca` if it is given. `ends` is the expiry time of the certificate.
-    pub(super) fn new(own: CertifiedKey, ends: Option<SystemTime>, ca: Option<Ca>) -> Self {
+    /// against `ca` if it is given. `expires_at` is the expiry time of the certificate.
+    pub(super) fn new(own: CertifiedKey, expires_at: Option<SystemTime>, ca: Option<Ca>) -> Self {
         let own = Arc::new(SingleCertAndKey::from(own));
         let ca = ca.map(Arc::new);
         let names = ca.as_ref().map(|ca| ca.names()).unwrap_or_default();
         let others = Arc::new(PeerVerifier { ca: ca.clone(), names });
-        let mut listening = ServerConfig::builder_with_provider(PROVIDER.clone())
+        let mut server_config = ServerConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider supports TLS 1.3")
             .with_client_cert_verifier(others.clone())
             .with_cert_resolver(own.clone());
-        listening.session_storage = Arc::new(NoServerSessionStorage {});
-        listening.send_tls13_tickets = 0;
+        server_config.session_storage = Arc::new(NoServerSessionStorage {});
+        server_config.send_tls13_tickets = 0;
         let mut dialling = ClientConfig::builder_with_provider(PROVIDER.clone())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider supports TLS 1.3")
@@ -202,17 +202,17 @@ impl Tls {
         dialling.resumption = Resumption::disabled();
         // SNI would disclose the node's host name to eavesdroppers.
         dialling.enable_sni = false;
-        Self { listening: Arc::new(listening), connector: Arc::new(dialling).into(), ca, ends }
+        Self { server_config: Arc::new(server_config), connector: Arc::new(dialling).into(), ca, expires_at }
     }
 
     /// Returns the expiry time of the certificate, or `None` if the process generated it.
-    pub(crate) fn ends(&self) -> Option<SystemTime> {
-        self.ends
+    pub(crate) fn expires_at(&self) -> Option<SystemTime> {
+        self.expires_at
     }
 
     /// Returns the time until the certificate expires, which is zero if it has already expired.
     pub(crate) fn left(&self, now: SystemTime) -> Option<Duration> {
-        self.ends.map(|ends| ends.duration_since(now).unwrap_or_default())
+        self.expires_at.map(|expires_at| expires_at.duration_since(now).unwrap_or_default())
     }
 
     /// Performs the server handshake on a connection that starts with [`FIRST_BYTE`].
@@ -232,7 +232,7 @@ impl Tls {
         if matches!(hello.io.peek(&mut [0]).now_or_never(), Some(Ok(0))) {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let answered = hello.into_stream(self.listening.clone());
+        let answered = hello.into_stream(self.server_config.clone());
         drop(turn);
         let stream = answered.await?;
         let binding = Binding::of(stream.get_ref().1, self.ca.as_ref())?;

@@ -112,7 +112,7 @@ impl Proofs {
         let id = BASE64URL_NOPAD.encode(&random::bytes::<8>());
         let from = seconds(now);
         let until = from + lifetime.min(TOKEN_LIFETIME_MAX).as_secs();
-        self.signed(|key| Fields { claims: claims.clone(), from, until, id: &id, node: None }.encode(key))
+        self.sign(|key| Fields { claims: claims.clone(), from, until, id: &id, node: None }.encode(key))
     }
 
     /// Derives a token that only `node` accepts, so it is useless to any other process that listens at that
@@ -123,7 +123,7 @@ impl Proofs {
     pub(crate) fn token_for(&self, token: &str, node: &NodeId) -> Option<String> {
         let fields = Fields::parse(token).filter(|fields| fields.node.is_none())?;
         let node = name_of(node);
-        self.signed_with(self.signer(token)?, |key| Fields { node: Some(&node), ..fields }.encode(key))
+        self.sign_with_key(self.signer(token)?, |key| Fields { node: Some(&node), ..fields }.encode(key))
     }
 
     /// Verifies a token at `node`. Returns its claims and the credential that limits its lifetime.
@@ -305,7 +305,7 @@ mod tests {
         let is_valid = |role: &str, rest: &str| {
             let from = seconds(now);
             let until = seconds(now + HOUR);
-            let token = ours.signed(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
+            let token = ours.sign(|key| format!("rmt1.{key}.{role}.{from}.{until}.AAAAAAAAAAA.{rest}"));
             ours.verify(&token, &node("a"), now).is_ok()
         };
         // `YQ` encodes `a`, `cg` encodes `r`, and `Cg` encodes a line feed.

@@ -75,18 +75,22 @@ fn names_resolve_to_healthiest_instances() {
         ("rumormill.", "AXFR", Refused, ""),
     ] {
         let response = ask(&query(name, kind), Transport::Udp, &zone);
-        let told: Vec<_> = response
+        let returned: Vec<_> = response
             .answers
             .iter()
             .chain(&response.additionals)
             .map(|record| record.data.to_string())
             .collect();
-        assert_eq!((response.metadata.response_code, &*told.join(", ")), (code, records), "{name} {kind}");
-        let is_absent = told.is_empty() && [NoError, NXDomain].contains(&code);
+        assert_eq!(
+            (response.metadata.response_code, &*returned.join(", ")),
+            (code, records),
+            "{name} {kind}"
+        );
+        let is_absent = returned.is_empty() && [NoError, NXDomain].contains(&code);
         assert_eq!(response.authorities.len(), usize::from(is_absent), "{name} {kind}");
     }
     let left_out = ["service 'a.b'", &format!("service '{long}'"), "the address of service 'odd' on 'n11'"];
-    assert_eq!(Vec::from_iter(zone.left_out), left_out);
+    assert_eq!(Vec::from_iter(zone.unrepresentable), left_out);
 }
 
 #[test]

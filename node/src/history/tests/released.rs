@@ -1,7 +1,7 @@
 //! Imitates the notes and the history file of 0.2.0.
 
 use crate::history::frame::{Checkpoint, head};
-use crate::history::notes::Encoded;
+use crate::history::notes::EncodedNotes;
 use crate::history::recorder::History;
 use crate::history::version::{Content, Version, is_plain};
 use rumormill_core::store::{KeyRange, Kind, Recorder, RegisterChange, SentDelta};
@@ -27,9 +27,9 @@ impl Recorder for WithoutAges {
     }
 
     fn notes(&self, delta: &SentDelta<'_>) -> Vec<u8> {
-        let Encoded { names, writes, since_us, deletes, .. } =
+        let EncodedNotes { names, writes, since_us, deletes, .. } =
             record::decode(&self.0.notes(delta)).expect("valid notes");
-        record::encode(&Encoded { names, writes, since_us, deletes, ..Encoded::default() })
+        record::encode(&EncodedNotes { names, writes, since_us, deletes, ..EncodedNotes::default() })
     }
 
     fn on_notes(&self, notes: &[u8]) {

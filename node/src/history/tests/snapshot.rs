@@ -21,7 +21,7 @@ fn rewrite_saves_the_state_at_its_start_in_small_parts_while_the_history_changes
     }
     let expected = contents(&a);
     let store = a.store.clone();
-    let checkpoint = a.history.cut(false).checkpoint;
+    let checkpoint = a.history.take_batch(false).checkpoint;
     let mut sizes = Vec::new();
     let parts = std::iter::from_fn(|| {
         for name in names.iter().skip(sizes.len()).step_by(20) {
@@ -50,7 +50,7 @@ fn backlog_of_purges_visits_only_the_purged_lists() {
         a.delete(&format!("k/{number}"));
     }
     // A snapshot in progress marks each list that an update visits.
-    a.history.cut(false);
+    a.history.take_batch(false);
     for number in 0..500 {
         a.purge(&format!("k/{number}"));
     }

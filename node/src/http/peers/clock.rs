@@ -31,18 +31,18 @@ impl ClockRead {
 #[derive(Debug, Clone, Copy)]
 struct Reading {
     at_us: u64,
-    asked: Instant,
-    took: Duration,
+    requested_at: Instant,
+    round_trip: Duration,
 }
 
 impl Reading {
-    fn new(at_us: u64, asked: Instant) -> Self {
-        Self { at_us, asked, took: asked.elapsed() }
+    fn new(at_us: u64, requested_at: Instant) -> Self {
+        Self { at_us, requested_at, round_trip: requested_at.elapsed() }
     }
 
     /// Returns the estimated time of the sample. The error is at most half of the round trip.
-    fn middle(&self) -> Instant {
-        self.asked + self.took / 2
+    fn midpoint(&self) -> Instant {
+        self.requested_at + self.round_trip / 2
     }
 }
 
@@ -51,13 +51,13 @@ impl Reading {
 pub(super) async fn estimate(node: &NodeHandle, client: &Client) -> Result<ClockRead, String> {
     let mut best = ClockRead { ahead_us: None, within_us: 0 };
     for _ in 0..CLOCK_READINGS {
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let own = node.status().await.map_err(|error| error.to_string())?;
-        let own = Reading::new(own.at_us, asked);
-        let asked = Instant::now();
-        let told: StatusView = client.get("status").await.map_err(|error| error.to_string())?;
-        let told = Reading::new(told.at_us, asked);
-        let read = compared(own, told)?;
+        let own = Reading::new(own.at_us, requested_at);
+        let requested_at = Instant::now();
+        let remote: StatusView = client.get("status").await.map_err(|error| error.to_string())?;
+        let remote = Reading::new(remote.at_us, requested_at);
+        let read = offset_between(own, remote)?;
         if read.ahead_us.is_some() && (best.ahead_us.is_none() || read.within_us < best.within_us) {
             best = read;
         }
@@ -67,20 +67,20 @@ pub(super) async fn estimate(node: &NodeHandle, client: &Client) -> Result<Clock
 
 /// Computes how far the member's clock is ahead of this node's. The error bound is half of the sum of both
 /// round trips.
-fn compared(own: Reading, told: Reading) -> Result<ClockRead, String> {
-    let within_us = micros((own.took + told.took) / 2).max(1);
-    if told.at_us == 0 {
+fn offset_between(own: Reading, remote: Reading) -> Result<ClockRead, String> {
+    let within_us = micros((own.round_trip + remote.round_trip) / 2).max(1);
+    if remote.at_us == 0 {
         return Ok(ClockRead { ahead_us: None, within_us });
     }
-    let here = own.at_us.saturating_add(micros(told.middle().saturating_duration_since(own.middle())));
-    if told.at_us.abs_diff(here) > APART_MAX_US {
+    let here = own.at_us.saturating_add(micros(remote.midpoint().saturating_duration_since(own.midpoint())));
+    if remote.at_us.abs_diff(here) > APART_MAX_US {
         return Err(format!(
             "cannot compare clocks: the member reports {} µs since 1970 and this node {here}; correct the \
              clock that is wrong",
-            told.at_us
+            remote.at_us
         ));
     }
-    Ok(ClockRead { ahead_us: Some(told.at_us.wrapping_sub(here).cast_signed()), within_us })
+    Ok(ClockRead { ahead_us: Some(remote.at_us.wrapping_sub(here).cast_signed()), within_us })
 }
 
 fn micros(span: Duration) -> u64 {
@@ -93,8 +93,8 @@ mod tests {
 
     /// Returns a sample that starts `begun_us` after `first` and takes `took_us`.
     fn reading(first: Instant, at_us: u64, begun_us: u64, took_us: u64) -> Reading {
-        let [begun, took] = [begun_us, took_us].map(Duration::from_micros);
-        Reading { at_us, asked: first + begun, took }
+        let [begun, round_trip] = [begun_us, took_us].map(Duration::from_micros);
+        Reading { at_us, requested_at: first + begun, round_trip }
     }
 
     #[test]
@@ -102,7 +102,8 @@ mod tests {
         let first = Instant::now();
         let ahead = |own_took, told_at| {
             let own = reading(first, 1_000_000, 0, own_took);
-            compared(own, reading(first, told_at, own_took, 200)).map(|read| (read.ahead_us, read.within_us))
+            offset_between(own, reading(first, told_at, own_took, 200))
+                .map(|read| (read.ahead_us, read.within_us))
         };
         assert_eq!(ahead(0, 1_000_100), Ok((Some(0), 100)));
         assert_eq!(ahead(0, 1_005_100), Ok((Some(5_000), 100)));
@@ -120,11 +121,11 @@ mod tests {
     #[test]
     fn implausible_clock_offset_is_rejected() {
         let first = Instant::now();
-        let told = |own_at, at| compared(reading(first, own_at, 0, 10), reading(first, at, 10, 10));
+        let remote = |own_at, at| offset_between(reading(first, own_at, 0, 10), reading(first, at, 10, 10));
         for (own_at, at) in [(5, u64::MAX), (u64::MAX, 5), (u64::MAX / 2, 1), (0, 1 << 63)] {
-            let refused = told(own_at, at).unwrap_err();
+            let refused = remote(own_at, at).unwrap_err();
             assert!(refused.contains("correct the clock that is wrong"), "{refused}");
         }
-        assert_eq!(told(u64::MAX, u64::MAX).map(|read| read.ahead_us), Ok(Some(0)));
+        assert_eq!(remote(u64::MAX, u64::MAX).map(|read| read.ahead_us), Ok(Some(0)));
     }
 }

@@ -7,9 +7,9 @@
 mod source;
 mod clock;
 
-pub(crate) use source::{client, seen_here};
+pub(crate) use source::{client, local_seen_sequence};
 
-use super::pending_queries::Turn;
+use super::pending_queries::ReplySlot;
 use super::trace::FactQuery;
 use crate::handle::NodeHandle;
 use crate::observability::trace::is_routine;
@@ -30,7 +30,13 @@ use source::{QueryError, Source};
 use std::collections::BTreeMap;
 
 /// Runs a query on the member `at`.
-pub(super) async fn query(reader: Reader, at: NodeId, query: PeerQuery, role: Role, turn: Turn) -> Reply {
+pub(super) async fn query(
+    reader: Reader,
+    at: NodeId,
+    query: PeerQuery,
+    role: Role,
+    turn: ReplySlot,
+) -> Reply {
     let result = async {
         let source = Source::new(&reader, &at, role).await?;
         evaluate(&source, query, &turn).await
@@ -48,7 +54,7 @@ pub(super) async fn configure(reader: Reader, at: NodeId, changes: Map<String, V
 }
 
 /// Reports when, and from which peer, a member applied a write.
-pub(super) async fn applied(reader: Reader, request: ArrivalRequest) -> Reply {
+pub(super) async fn query_write_arrival(reader: Reader, request: ArrivalRequest) -> Reply {
     let ArrivalRequest { at, writer, sequence, .. } = request;
     let result = async {
         let source = Source::new(&reader, &at, Role::Read).await?;
@@ -98,7 +104,7 @@ fn reply(result: Result<Json, QueryError>) -> Reply {
 
 /// Evaluates a query. A query that reads a clock does so before it waits for its turn, so that an unresponsive member
 /// does not delay the queries to other members.
-async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &Turn) -> Result<Json, QueryError> {
+async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &ReplySlot) -> Result<Json, QueryError> {
     Ok(match query {
         PeerQuery::Members => {
             let members = source.members().await?;
@@ -125,12 +131,12 @@ async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &Turn) -> Result<
             turn.wait().await;
             let mut records = source.trace(Some(after_us)).await?;
             records.retain(|record| !is_routine(&record.event));
-            json(&newest(records, after_us))
+            json(&newest_records(records, after_us))
         }
         PeerQuery::Recent { after_us } => {
             let ClockRead { ahead_us, within_us } = source.clock().await?;
             turn.wait().await;
-            let records = newest(source.trace(Some(after_us)).await?, after_us);
+            let records = newest_records(source.trace(Some(after_us)).await?, after_us);
             let facts = source.facts(FactQuery { after_us: Some(after_us), ..FactQuery::default() }).await?;
             let view = PastView { members: Vec::new(), records, ahead_us, within_us };
             json(&Extended::new(view, PastExtension { facts }))
@@ -153,14 +159,14 @@ async fn evaluate(source: &Source<'_>, query: PeerQuery, turn: &Turn) -> Result<
                 records.retain(is_own_write);
                 records.reverse();
             }
-            json(&arrival(records.iter(), &key, after_us, clock))
+            json(&find_first_change(records.iter(), &key, after_us, clock))
         }
     })
 }
 
 /// Finds the first change of a key in `records` at or after `after_us`, which is a time on the observed
 /// node's clock.
-fn arrival<'a>(
+fn find_first_change<'a>(
     mut records: impl Iterator<Item = &'a TraceRecord>,
     wanted: &str,
     after_us: u64,
@@ -193,7 +199,7 @@ fn versions(entries: Vec<exact::EntryView>) -> BTreeMap<Kind, String> {
 }
 
 /// Returns the newest records after `after_us`.
-fn newest(mut records: Vec<TraceRecord>, after_us: u64) -> Vec<TraceRecord> {
+fn newest_records(mut records: Vec<TraceRecord>, after_us: u64) -> Vec<TraceRecord> {
     records.retain(|record| record.at.as_micros() > after_us);
     records.drain(..records.len().saturating_sub(QUERY_RECORDS_MAX));
     records
@@ -218,7 +224,7 @@ mod tests {
     fn arrival_is_first_change_after_offset_adjusted_time() {
         let records = [changed(900, "k"), changed(5_000, "other"), changed(5_100, "k"), changed(6_000, "k")];
         let at = |after_us, ahead_us, within_us| {
-            arrival(records.iter(), "k", after_us, ClockRead { ahead_us, within_us }).at_us
+            find_first_change(records.iter(), "k", after_us, ClockRead { ahead_us, within_us }).at_us
         };
         assert_eq!(at(900, Some(0), 0), Some(900), "at the moment itself");
         assert_eq!(at(1_000, Some(0), 0), Some(5_100));

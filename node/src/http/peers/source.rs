@@ -50,7 +50,7 @@ struct Peer<'a> {
 
 impl Peer<'_> {
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, QueryError> {
-        in_time(self.id, self.client.get(path)).await
+        with_query_timeout(self.id, self.client.get(path)).await
     }
 }
 
@@ -91,14 +91,16 @@ impl<'a> Source<'a> {
 
     /// Returns the matching facts, or `None` if the member's version does not record facts.
     pub(super) async fn facts(&self, query: FactQuery) -> Result<Option<FactList>, QueryError> {
-        let Some(peer) = &self.peer else { return Ok(Some(trace::matching(self.reader, query).await?)) };
+        let Some(peer) = &self.peer else {
+            return Ok(Some(trace::matching_facts(self.reader, query).await?));
+        };
         let request = async {
             match peer.client.get(&format!("trace/facts?{}", query.encode())).await {
                 Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => Ok(None),
                 facts => facts.map(Some),
             }
         };
-        let Some(facts) = in_time(peer.id, request).await? else { return Ok(None) };
+        let Some(facts) = with_query_timeout(peer.id, request).await? else { return Ok(None) };
         Ok(Some(self.reader.redact(facts)?))
     }
 
@@ -147,7 +149,8 @@ impl<'a> Source<'a> {
         changes: Map<String, Value>,
     ) -> Result<Map<String, Value>, QueryError> {
         if let Some(peer) = &self.peer {
-            return in_time(peer.id, peer.client.send(Method::PATCH, "config", Some(&changes))).await;
+            return with_query_timeout(peer.id, peer.client.send(Method::PATCH, "config", Some(&changes)))
+                .await;
         }
         let settings = config::configure(self.reader.node(), changes).await;
         settings.map_err(|failure| QueryError::Other(failure.detail()))
@@ -156,7 +159,7 @@ impl<'a> Source<'a> {
     pub(super) async fn seen(&self, writer: NodeId, generation: Generation) -> Result<SeenView, QueryError> {
         match &self.peer {
             Some(peer) => peer.get(&format!("seen/{writer}/{}", generation.0)).await,
-            None => Ok(seen_here(self.reader.node(), writer, generation).await?),
+            None => Ok(local_seen_sequence(self.reader.node(), writer, generation).await?),
         }
     }
 
@@ -172,25 +175,27 @@ impl<'a> Source<'a> {
     /// Returns the offset of the member's clock from this node's.
     pub(super) async fn clock(&self) -> Result<ClockRead, QueryError> {
         match &self.peer {
-            Some(peer) => in_time(peer.id, clock::estimate(self.reader.node(), &peer.client)).await,
+            Some(peer) => {
+                with_query_timeout(peer.id, clock::estimate(self.reader.node(), &peer.client)).await
+            }
             None => Ok(ClockRead { ahead_us: Some(0), within_us: 0 }),
         }
     }
 }
 
 /// Returns the sequence number up to which this node has all writes of `writer` in the generation `run`.
-pub(crate) async fn seen_here(
+pub(crate) async fn local_seen_sequence(
     node: &NodeHandle,
     writer: NodeId,
     run: Generation,
 ) -> Result<SeenView, Stopped> {
-    let asked = Writer { node: writer, generation: run };
+    let requested = Writer { node: writer, generation: run };
     node.call(move |driver| {
         let store = driver.engine.state();
-        let of_life = store
-            .writers_of(&asked.node)
-            .find(|writer| is_of_generation(writer.generation, asked.generation));
-        SeenView { writes: store.seen_up_to(of_life.unwrap_or(&asked)) }
+        let in_generation = store
+            .writers_of(&requested.node)
+            .find(|writer| is_of_generation(writer.generation, requested.generation));
+        SeenView { writes: store.seen_up_to(in_generation.unwrap_or(&requested)) }
     })
     .await
 }
@@ -210,7 +215,7 @@ pub(crate) async fn client(node: &NodeHandle, at: &NodeId, role: Role) -> Result
     Ok(client.meant_for(at).with_proofs(proofs, role))
 }
 
-async fn in_time<T, E: ToString>(
+async fn with_query_timeout<T, E: ToString>(
     at: &NodeId,
     request: impl Future<Output = Result<T, E>>,
 ) -> Result<T, QueryError> {

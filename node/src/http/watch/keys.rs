@@ -13,7 +13,7 @@ use crate::http::{sse, upgrade};
 use crate::observability::events::Start;
 use crate::read::{Feed, Preamble, Reader};
 use crate::runtime::convert::KeyEvent;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -28,7 +28,8 @@ use utoipa::IntoParams;
 use utoipa_axum::routes;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, Need::Revocations))
+    Routes::new()
+        .api(routes!(watch), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Revocations))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -98,7 +99,7 @@ impl Source for Feed {
             tokio::select! {
                 biased;
                 sent = socket.send(page.into_iter().map(change_message).collect()) => sent?,
-                () = self.lagging() => return Err(Closed::Slow),
+                () = self.wait_for_overrun() => return Err(Closed::Slow),
             }
         }
     }
@@ -108,10 +109,10 @@ fn preamble_event(preamble: &Preamble) -> Option<Event> {
     let reset = Event::default().event("reset").data("{}");
     match preamble {
         Preamble::Nothing => None,
-        Preamble::Place(place) => Some(Event::default().id(place)),
+        Preamble::Place(latest_event_id) => Some(Event::default().id(latest_event_id)),
         // A client must not resume from the middle of a snapshot, so the reset has an ID only if the snapshot
         // is empty.
-        Preamble::Everything { place, is_empty: true } => Some(reset.id(place)),
+        Preamble::Everything { latest_event_id, is_empty: true } => Some(reset.id(latest_event_id)),
         Preamble::Everything { .. } => Some(reset),
     }
 }
@@ -119,8 +120,10 @@ fn preamble_event(preamble: &Preamble) -> Option<Event> {
 fn preamble_message(preamble: &Preamble) -> Option<Message> {
     let content = match preamble {
         Preamble::Nothing => return None,
-        Preamble::Place(place) => json!({ "event": "start", "id": place }),
-        Preamble::Everything { place, is_empty: true } => json!({ "event": "reset", "id": place }),
+        Preamble::Place(latest_event_id) => json!({ "event": "start", "id": latest_event_id }),
+        Preamble::Everything { latest_event_id, is_empty: true } => {
+            json!({ "event": "reset", "id": latest_event_id })
+        }
         Preamble::Everything { .. } => json!({ "event": "reset" }),
     };
     Some(Message::text(content.to_string()))

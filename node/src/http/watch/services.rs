@@ -11,7 +11,7 @@ use crate::http::routes::Routes;
 use crate::http::service_query::ServiceQuery;
 use crate::read::{Interrupted, Reader, json};
 use crate::runtime::convert;
-use crate::runtime::gate::Need;
+use crate::runtime::gate::SyncRequirement;
 use axum::Extension;
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -24,7 +24,8 @@ use utoipa_axum::routes;
 use xxhash_rust::xxh3::Xxh3Default;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().api(routes!(watch_services), Policy::new(Role::Read, ScopeRule::Filtered, Need::Ready))
+    Routes::new()
+        .api(routes!(watch_services), Policy::new(Role::Read, ScopeRule::Filtered, SyncRequirement::Ready))
 }
 
 /// Streams the selected service instances over a WebSocket.

@@ -1,8 +1,8 @@
 //! Opens an outbound gossip link, and turns each failure into a message for the operator.
 
 use super::socket::{failure, socket_config};
-use crate::net::address::{self, at, pinned};
-use crate::net::faults::Wire;
+use crate::net::address::{self, pin_to_ip, pinned};
+use crate::net::faults::NetworkPath;
 use crate::net::resolver;
 use crate::runtime::clock::{Clock, ClockOffset};
 use crate::trust::{self, Credential, KEY, NoKey, Proofs, Stream};
@@ -25,7 +25,7 @@ use tokio_tungstenite::tungstenite::handshake::client::{Request, Response};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An established WebSocket with a negotiated gossip subprotocol.
-pub(crate) struct Dialled {
+pub(crate) struct OutboundConnection {
     pub(crate) socket: WebSocketStream<Stream>,
     pub(crate) codec: Codec,
     /// The cluster key that authenticated the link, if any.
@@ -36,14 +36,14 @@ pub(crate) struct Dialled {
 
 /// A failed dial, with a message for the operator and, for network errors, a classification for the engine.
 #[derive(Debug)]
-pub(crate) struct Undialled {
+pub(crate) struct DialError {
     pub(crate) failure: Option<LinkFailure>,
     pub(crate) reason: String,
     /// Whether the peer responded and rejected the link. Retrying does not fix such a failure.
     pub(crate) is_refused: bool,
 }
 
-impl From<String> for Undialled {
+impl From<String> for DialError {
     fn from(reason: String) -> Self {
         Self { failure: None, reason, is_refused: false }
     }
@@ -54,10 +54,10 @@ pub(crate) async fn dial(
     address: &Address,
     own: Option<&Address>,
     proofs: Option<&Arc<Proofs>>,
-    wire: Option<&Wire>,
+    network_path: Option<&NetworkPath>,
     clock: &Clock,
-) -> Result<Dialled, Undialled> {
-    if wire.is_some_and(Wire::is_cut) {
+) -> Result<OutboundConnection, DialError> {
+    if network_path.is_some_and(NetworkPath::is_partitioned) {
         return Err("blocked by an injected network partition".to_owned().into());
     }
     let (url, number) = pinned(address.as_str());
@@ -76,7 +76,7 @@ pub(crate) async fn dial(
         Ok(outcome) => outcome,
         Err(_) => {
             let reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs());
-            Err(Undialled { failure: Some(LinkFailure::NoAnswer), reason, is_refused: false })
+            Err(DialError { failure: Some(LinkFailure::NoAnswer), reason, is_refused: false })
         }
     }
 }
@@ -88,10 +88,10 @@ async fn connect(
     own: Option<&Address>,
     proofs: Option<&Arc<Proofs>>,
     clock: &Clock,
-) -> Result<Dialled, Undialled> {
+) -> Result<OutboundConnection, DialError> {
     let connected = TcpStream::connect(candidates).await;
     let stream =
-        connected.map_err(|error| Undialled { failure: failure(&error), ..describe(&error).into() })?;
+        connected.map_err(|error| DialError { failure: failure(&error), ..describe(&error).into() })?;
     // Gossip frames are small and latency-sensitive.
     stream.set_nodelay(true).map_err(|error| describe(&error))?;
     let remote = stream.peer_addr().map_err(|error| describe(&error))?;
@@ -101,24 +101,24 @@ async fn connect(
     let offer = introduction.offer();
     let has_key = offer.is_some();
     request.headers_mut().extend(offer.map(|offer| (KEY, offer)));
-    let asked = clock.now();
+    let requested_at = clock.now();
     let opened = client_async_with_config(request, stream, Some(socket_config(false))).await;
-    let (socket, response) =
-        opened.map_err(|error| Undialled { is_refused: true, ..refused(error, has_key).into() })?;
+    let (socket, response) = opened
+        .map_err(|error| DialError { is_refused: true, ..describe_rejection(error, has_key).into() })?;
     let clock_offset =
-        clock.compare(response.headers(), asked).map(|ahead_us| ClockOffset { remote, ahead_us });
-    let no_key = |NoKey| Undialled {
+        clock.compare(response.headers(), requested_at).map(|ahead_us| ClockOffset { remote, ahead_us });
+    let no_key = |NoKey| DialError {
         is_refused: true,
-        ..Undialled::from("the peer has none of this cluster's keys".to_owned())
+        ..DialError::from("the peer has none of this cluster's keys".to_owned())
     };
     let credential = introduction.check(response.headers()).map_err(no_key)?;
-    Ok(Dialled { socket, codec: negotiated(&response)?, credential, clock_offset })
+    Ok(OutboundConnection { socket, codec: negotiated_codec(&response)?, credential, clock_offset })
 }
 
 /// Checks that the peer at `remote` can reach this node's advertised address. The check at startup is not
 /// enough, because the peer's name may not have resolved then.
 fn check_reach(own: Option<&Address>, address: &Address, remote: IpAddr) -> Result<(), String> {
-    match (own, at(address, remote)) {
+    match (own, pin_to_ip(address, remote)) {
         (Some(own), Some(there)) => {
             address::check_reach(own, &[there]).map_err(|error| format!("{error}; set --advertise"))
         }
@@ -134,7 +134,7 @@ fn request(uri: &Uri) -> Result<Request, String> {
     Ok(request)
 }
 
-fn negotiated(response: &Response) -> Result<Codec, String> {
+fn negotiated_codec(response: &Response) -> Result<Codec, String> {
     let chosen = response.headers().get(header::SEC_WEBSOCKET_PROTOCOL);
     let chosen = chosen.and_then(|value| value.to_str().ok());
     Codec::ALL
@@ -143,7 +143,7 @@ fn negotiated(response: &Response) -> Result<Codec, String> {
         .ok_or_else(|| "the peer supports WebSocket but no Rumormill subprotocol".to_owned())
 }
 
-fn refused(error: Error, has_key: bool) -> String {
+fn describe_rejection(error: Error, has_key: bool) -> String {
     match error {
         // A response with a key proof means that the peer accepted this node's key, so the certificate is at
         // fault.

@@ -7,10 +7,10 @@
 mod dial;
 mod socket;
 
-pub(crate) use dial::{Dialled, Undialled, dial};
+pub(crate) use dial::{DialError, OutboundConnection, dial};
 pub(crate) use socket::socket_config;
 
-use super::faults::Wire;
+use super::faults::NetworkPath;
 use crate::runtime::clock::ClockOffset;
 use crate::trust::{Credential, ended};
 use bytes::Bytes;
@@ -44,7 +44,7 @@ pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// An event that a link task reports to the driver.
 #[derive(Debug)]
 pub(crate) enum LinkEvent {
-    /// An outbound link is established. See [`Dialled::clock_offset`].
+    /// An outbound link is established. See [`OutboundConnection::clock_offset`].
     Up { link: LinkId, codec: Codec, clock_offset: Option<ClockOffset> },
     /// A frame was received.
     Received { link: LinkId, frame: Bytes },
@@ -91,22 +91,22 @@ pub(crate) fn commands() -> (LinkCommands, Inbox) {
 
 /// External conditions that end a link: an injected network partition, or a credential that becomes invalid.
 #[derive(Debug, Default)]
-pub(crate) struct Cuts {
-    pub(crate) wire: Option<Wire>,
+pub(crate) struct CloseConditions {
+    pub(crate) network_path: Option<NetworkPath>,
     pub(crate) credential: Option<Credential>,
 }
 
-impl Cuts {
+impl CloseConditions {
     /// Resolves with the reason when one of the conditions occurs.
     async fn next(self) -> Cow<'static, str> {
-        let wire = async {
-            match self.wire {
-                Some(mut wire) => wire.cut().await,
+        let network_path = async {
+            match self.network_path {
+                Some(mut network_path) => network_path.cut().await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
-            () = wire => "disconnected by an injected network partition".into(),
+            () = network_path => "disconnected by an injected network partition".into(),
             _ = ended(self.credential) => "the key or token of this connection is no longer valid".into(),
         }
     }
@@ -120,9 +120,9 @@ pub(crate) async fn run_link<T: AsyncRead + AsyncWrite + Unpin>(
     mut socket: WebSocketStream<T>,
     mut inbox: Inbox,
     reports: mpsc::Sender<LinkEvent>,
-    cuts: Cuts,
+    close_conditions: CloseConditions,
 ) {
-    let cut = cuts.next();
+    let cut = close_conditions.next();
     tokio::pin!(cut);
     let mut written = 0;
     let (failure, reason) = loop {
@@ -192,13 +192,13 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
         if *written > 0 {
             match Pin::new(&mut *socket).poll_flush(cx) {
                 Poll::Ready(Ok(())) => return Poll::Ready(Step::Sent(std::mem::take(written))),
-                Poll::Ready(Err(error)) => return Poll::Ready(end(&error)),
+                Poll::Ready(Err(error)) => return Poll::Ready(step_for_error(&error)),
                 Poll::Pending => break,
             }
         }
         while let Poll::Ready(Some(frame)) = inbox.frames.poll_recv(cx) {
             if let Err(error) = Pin::new(&mut *socket).start_send(message(frame, codec)) {
-                return Poll::Ready(end(&error));
+                return Poll::Ready(step_for_error(&error));
             }
             *written += 1;
         }
@@ -218,9 +218,9 @@ fn poll_step<T: AsyncRead + AsyncWrite + Unpin>(
             Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) | None => {
                 Step::Termination(Some(LinkFailure::Closed), NO_CLOSE_FRAME.into())
             }
-            Some(Err(Error::Protocol(error))) => Step::Received(Err(broken(&error.to_string()))),
-            Some(Err(Error::Utf8(_))) => Step::Received(Err(broken("text that is not UTF-8"))),
-            Some(Err(error)) => end(&error),
+            Some(Err(Error::Protocol(error))) => Step::Received(Err(malformed_frame(&error.to_string()))),
+            Some(Err(Error::Utf8(_))) => Step::Received(Err(malformed_frame("text that is not UTF-8"))),
+            Some(Err(error)) => step_for_error(&error),
         });
     }
 }
@@ -280,7 +280,7 @@ fn too_large(error: &CapacityError) -> Refusal {
     Refusal::new(CloseCode::TooLarge, format!("a frame of more than {largest} bytes"))
 }
 
-fn broken(what: &str) -> Refusal {
+fn malformed_frame(what: &str) -> Refusal {
     Refusal::new(CloseCode::Malformed, format!("not a WebSocket frame: {what}"))
 }
 
@@ -301,7 +301,7 @@ fn closed_by_peer(link: LinkId, frame: Option<CloseFrame>) -> LinkEvent {
 
 const NO_CLOSE_FRAME: &str = "the connection closed without a close frame";
 
-fn end(error: &Error) -> Step {
+fn step_for_error(error: &Error) -> Step {
     match error {
         // rustls reports a missing `close_notify` this way. Its own message contains a link to its manual.
         Error::Io(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {

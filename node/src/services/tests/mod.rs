@@ -5,7 +5,7 @@ mod random;
 
 use super::check::{Api, Definition, Kind, NetworkCheck};
 use super::registry::{Registration, Registry};
-use super::snapshot::Snapshot;
+use super::snapshot::SavedRegistry;
 use crate::checks::policy::Requester;
 use crate::checks::{Schedule, Target};
 use rumormill_core::{
@@ -52,11 +52,12 @@ fn engine() -> Engine<Store> {
 }
 
 fn save(registry: &Registry, seconds: u64) -> String {
-    serde_json::to_string(&Snapshot::take(registry, at(seconds), at(seconds))).expect("a snapshot encodes")
+    serde_json::to_string(&SavedRegistry::take(registry, at(seconds), at(seconds)))
+        .expect("a snapshot encodes")
 }
 
 fn restore(file: &str, seconds: u64) -> Registry {
-    let snapshot: Snapshot = serde_json::from_str(file).expect("a snapshot decodes");
+    let snapshot: SavedRegistry = serde_json::from_str(file).expect("a snapshot decodes");
     snapshot.restore(at(seconds), at(seconds)).expect("a valid snapshot")
 }
 

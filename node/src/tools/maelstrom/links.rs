@@ -36,15 +36,15 @@ pub(super) enum Part {
 /// The links of one node.
 #[derive(Debug, Default)]
 pub(super) struct Links {
-    wires: BTreeMap<LinkId, Wire>,
+    links: BTreeMap<LinkId, VirtualLink>,
     /// IDs of inbound links, by peer name and the peer's link number.
     accepted: BTreeMap<(String, u64), LinkId>,
     accepted_count: u64,
-    leaving: BTreeMap<String, Batch>,
+    outgoing: BTreeMap<String, Batch>,
 }
 
 #[derive(Debug)]
-struct Wire {
+struct VirtualLink {
     peer: String,
     /// The link number that the dialling node assigned.
     number: u64,
@@ -76,9 +76,9 @@ impl Links {
         for part in parts {
             match part {
                 Part::Dial { link } => self.accept(from, link, engine, now),
-                Part::Frame { link, dialed, text } => match self.named(from, link, dialed) {
+                Part::Frame { link, dialed, text } => match self.resolve_link(from, link, dialed) {
                     Some(id) => {
-                        if self.wires.get_mut(&id).is_some_and(|wire| wire.dialing_until.take().is_some()) {
+                        if self.links.get_mut(&id).is_some_and(|wire| wire.dialing_until.take().is_some()) {
                             engine.handle(Input::LinkUp { link: id, codec: Codec::Json }, now);
                         }
                         engine.handle(Input::Received { link: id, frame: text.into() }, now);
@@ -86,11 +86,11 @@ impl Links {
                     None => {
                         let reason = "unknown link".to_owned();
                         let close = Part::Close { link, dialed: !dialed, code: None, reason };
-                        self.leave(from.to_owned(), close, now);
+                        self.enqueue(from.to_owned(), close, now);
                     }
                 },
                 Part::Close { link, dialed, code, reason } => {
-                    if let Some(id) = self.named(from, link, dialed) {
+                    if let Some(id) = self.resolve_link(from, link, dialed) {
                         self.forget(id);
                         let code = code.and_then(CloseCode::from_number);
                         engine.handle(
@@ -105,34 +105,34 @@ impl Links {
                     }
                 }
             }
-            self.perform(engine, now);
+            self.handle_outputs(engine, now);
         }
     }
 
     /// Performs the engine's pending outputs.
-    pub(super) fn perform(&mut self, engine: &mut Engine<Store>, now: Instant) {
+    pub(super) fn handle_outputs(&mut self, engine: &mut Engine<Store>, now: Instant) {
         while let Some(output) = engine.poll() {
             match output {
                 Output::Dial { link, address } => {
                     let LinkId::Dialed(number) = link else { continue };
                     let peer = node_at(address.as_str());
                     let dialing_until = Some(now + ANSWER_WITHIN);
-                    self.wires.insert(link, Wire { peer: peer.clone(), number, dialing_until });
-                    self.leave(peer, Part::Dial { link: number }, now);
+                    self.links.insert(link, VirtualLink { peer: peer.clone(), number, dialing_until });
+                    self.enqueue(peer, Part::Dial { link: number }, now);
                 }
                 Output::Send { link, frame } => {
-                    let Some(wire) = self.wires.get(&link) else { continue };
+                    let Some(wire) = self.links.get(&link) else { continue };
                     let text = String::from_utf8_lossy(&frame).into_owned();
                     let part = Part::Frame { link: wire.number, dialed: is_dialed(link), text };
-                    self.leave(wire.peer.clone(), part, now).frames.push(link);
+                    self.enqueue(wire.peer.clone(), part, now).frames.push(link);
                 }
                 Output::Close { link, refusal } => {
                     let Some(wire) = self.forget(link) else { continue };
-                    log::closed(engine.id(), link, &wire.peer, &refusal);
+                    log::link_closed(engine.id(), link, &wire.peer, &refusal);
                     let code = Some(refusal.code.number());
                     let reason = refusal.reason.into_owned();
                     let part = Part::Close { link: wire.number, dialed: is_dialed(link), code, reason };
-                    self.leave(wire.peer, part, now);
+                    self.enqueue(wire.peer, part, now);
                 }
                 Output::Event(event) => log::event(engine.id(), &event),
             }
@@ -141,36 +141,36 @@ impl Links {
 
     /// Returns the earliest dial or batch deadline.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let answers = self.wires.values().filter_map(|wire| wire.dialing_until);
-        answers.chain(self.leaving.values().map(|leaving| leaving.at)).min()
+        let answers = self.links.values().filter_map(|wire| wire.dialing_until);
+        answers.chain(self.outgoing.values().map(|leaving| leaving.at)).min()
     }
 
     /// Fails the dials that have timed out and returns the batches that are due.
     pub(super) fn tick(&mut self, engine: &mut Engine<Store>, now: Instant) -> Vec<(String, Vec<Part>)> {
-        let late = |wire: &Wire| wire.dialing_until.is_some_and(|until| until <= now);
+        let late = |wire: &VirtualLink| wire.dialing_until.is_some_and(|until| until <= now);
         let silent: Vec<LinkId> =
-            self.wires.iter().filter(|(_, wire)| late(wire)).map(|(id, _)| *id).collect();
+            self.links.iter().filter(|(_, wire)| late(wire)).map(|(id, _)| *id).collect();
         for link in silent {
             self.forget(link);
             let reason = format!("no response within {} s", ANSWER_WITHIN.as_micros() / 1_000_000);
             engine.handle(Input::LinkDown { link, reason: reason.into() }, now);
         }
-        self.perform(engine, now);
+        self.handle_outputs(engine, now);
         let due: Vec<String> = self
-            .leaving
+            .outgoing
             .iter()
             .filter(|(_, leaving)| leaving.at <= now)
             .map(|(node, _)| node.clone())
             .collect();
         let mut messages = Vec::new();
         for node in due {
-            let Some(leaving) = self.leaving.remove(&node) else { continue };
+            let Some(leaving) = self.outgoing.remove(&node) else { continue };
             messages.push((node, leaving.parts));
             for link in leaving.frames {
                 engine.handle(Input::Sent { link }, now);
             }
         }
-        self.perform(engine, now);
+        self.handle_outputs(engine, now);
         messages
     }
 
@@ -182,32 +182,32 @@ impl Links {
         self.accepted_count += 1;
         let link = LinkId::Accepted(self.accepted_count);
         self.accepted.insert(name, link);
-        self.wires.insert(link, Wire { peer: from.to_owned(), number, dialing_until: None });
+        self.links.insert(link, VirtualLink { peer: from.to_owned(), number, dialing_until: None });
         engine.handle(Input::LinkUp { link, codec: Codec::Json }, now);
     }
 
     /// Resolves a link number in a message from `peer` to the local link ID.
-    fn named(&self, peer: &str, number: u64, dialed: bool) -> Option<LinkId> {
+    fn resolve_link(&self, peer: &str, number: u64, dialed: bool) -> Option<LinkId> {
         if dialed {
             return self.accepted.get(&(peer.to_owned(), number)).copied();
         }
         let id = LinkId::Dialed(number);
-        let wire = self.wires.get(&id)?;
+        let wire = self.links.get(&id)?;
         if wire.peer == peer { Some(id) } else { None }
     }
 
-    fn forget(&mut self, link: LinkId) -> Option<Wire> {
-        let wire = self.wires.remove(&link)?;
+    fn forget(&mut self, link: LinkId) -> Option<VirtualLink> {
+        let wire = self.links.remove(&link)?;
         if !is_dialed(link) {
             self.accepted.remove(&(wire.peer.clone(), wire.number));
         }
         Some(wire)
     }
 
-    fn leave(&mut self, node: String, part: Part, now: Instant) -> &mut Batch {
+    fn enqueue(&mut self, node: String, part: Part, now: Instant) -> &mut Batch {
         let at = now + GATHER;
         let leaving =
-            self.leaving.entry(node).or_insert_with(|| Batch { at, parts: Vec::new(), frames: Vec::new() });
+            self.outgoing.entry(node).or_insert_with(|| Batch { at, parts: Vec::new(), frames: Vec::new() });
         leaving.parts.push(part);
         leaving
     }

@@ -81,7 +81,7 @@ struct Server {
     /// The node's generation: its start time in milliseconds since the Unix epoch.
     generation_ms: u64,
     seed: u64,
-    generated: u64,
+    generated_ids: u64,
     node: Option<Node>,
     /// Pending output lines, including their line endings.
     lines: Vec<String>,
@@ -96,7 +96,7 @@ struct Node {
 
 impl Server {
     fn new(tuning: Tuning, workload: Option<Workload>, generation_ms: u64, seed: u64) -> Self {
-        Self { tuning, workload, generation_ms, seed, generated: 0, node: None, lines: Vec::new() }
+        Self { tuning, workload, generation_ms, seed, generated_ids: 0, node: None, lines: Vec::new() }
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -145,15 +145,15 @@ impl Server {
         }
     }
 
-    fn answer(&mut self, asked: RequestBody, now: Instant) -> ReplyBody {
-        if let RequestBody::Init { node_id, node_ids } = asked {
+    fn answer(&mut self, request_body: RequestBody, now: Instant) -> ReplyBody {
+        if let RequestBody::Init { node_id, node_ids } = request_body {
             return self.init(node_id, &node_ids, now);
         }
         let Some(Node { name, engine, links }) = &mut self.node else {
             let text = "the node is not initialised; send init first".to_owned();
             return ReplyBody::Error { code: Code::TemporarilyUnavailable, text };
         };
-        let answer = match asked {
+        let answer = match request_body {
             RequestBody::Topology {} => {
                 // Only the broadcast workload sends a topology.
                 self.workload.get_or_insert(Workload::Broadcast);
@@ -161,8 +161,8 @@ impl Server {
             }
             RequestBody::Echo { echo } => ReplyBody::EchoOk { echo },
             RequestBody::Generate {} => {
-                self.generated += 1;
-                ReplyBody::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated) }
+                self.generated_ids += 1;
+                ReplyBody::GenerateOk { id: format!("{name}-{}-{}", self.generation_ms, self.generated_ids) }
             }
             RequestBody::Broadcast { message } => workloads::broadcast(engine, &message, now),
             RequestBody::Add { element, delta } => workloads::add(engine, element.as_ref(), delta, now),
@@ -171,7 +171,7 @@ impl Server {
                 ReplyBody::Error { code: Code::NotSupported, text: "unsupported operation".to_owned() }
             }
         };
-        links.perform(engine, now);
+        links.handle_outputs(engine, now);
         answer
     }
 
@@ -216,7 +216,7 @@ impl Server {
         let mut engine = Engine::with_members(config, store, members, self.seed, now)
             .map_err(|error| error.to_string())?;
         let mut links = Links::default();
-        links.perform(&mut engine, now);
+        links.handle_outputs(&mut engine, now);
         Ok(Node { name, engine, links })
     }
 }

@@ -40,7 +40,7 @@ impl Workload {
     }
 
     /// Infers the workload from the keys that have been written. Defaults to a counter.
-    fn found(engine: &Engine<Store>) -> Self {
+    fn infer(engine: &Engine<Store>) -> Self {
         let written = |workload: &Self| engine.state().get(&workload.key()).next().is_some();
         [Self::Broadcast, Self::Set].into_iter().find(written).unwrap_or(Self::Counter)
     }
@@ -83,7 +83,7 @@ pub(super) fn add(
         (None, Some(0)) => Ok(()),
         (None, Some(by)) => {
             let added = engine.increment(&Workload::Counter.key(), by, None, now);
-            added.map(drop).map_err(refused)
+            added.map(drop).map_err(error_reply)
         }
         _ => Err(ReplyBody::Error {
             code: Code::MalformedRequest,
@@ -94,7 +94,7 @@ pub(super) fn add(
 }
 
 pub(super) fn read(engine: &Engine<Store>, workload: Option<Workload>) -> ReplyBody {
-    let workload = workload.unwrap_or_else(|| Workload::found(engine));
+    let workload = workload.unwrap_or_else(|| Workload::infer(engine));
     let key = workload.key();
     let elements = || engine.state().elements(&key).iter().map(Stored::to_json).collect::<Vec<_>>();
     match workload {
@@ -112,9 +112,9 @@ fn insert(
 ) -> Result<(), ReplyBody> {
     let element = Stored::json(element)
         .map_err(|error| ReplyBody::Error { code: Code::MalformedRequest, text: error.to_string() })?;
-    engine.add(&workload.key(), &element, None, now).map(drop).map_err(refused)
+    engine.add(&workload.key(), &element, None, now).map(drop).map_err(error_reply)
 }
 
-fn refused(error: WriteError) -> ReplyBody {
+fn error_reply(error: WriteError) -> ReplyBody {
     ReplyBody::Error { code: Code::PreconditionFailed, text: error.to_string() }
 }

@@ -176,7 +176,7 @@ impl Cluster {
         loop {
             while let Some(output) = process.engine.poll() {
                 has_changed |= matches!(output, Output::Event(Event::Changed { .. }));
-                self.network.perform(node, output, self.now);
+                self.network.handle_outputs(node, output, self.now);
             }
             if !process.maintain() {
                 break;

@@ -84,7 +84,7 @@ impl Network {
         self.in_transit.pop_first().map(|(_, packet)| (packet.to, packet.input))
     }
 
-    pub(super) fn perform(&mut self, node: usize, output: Output, now: Instant) {
+    pub(super) fn handle_outputs(&mut self, node: usize, output: Output, now: Instant) {
         match output {
             Output::Dial { link, address } => self.dial(End { node, link }, &address, now),
             Output::Send { link, frame } => {

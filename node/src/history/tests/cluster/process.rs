@@ -160,7 +160,7 @@ impl Machine {
     pub(super) fn append_history(&mut self, now: Instant) {
         let process = self.process_at(now);
         let (Some(history), Some(saver)) = (&process.history, &process.saver) else { return };
-        let started = saver.append(history.cut(false));
+        let started = saver.append(history.take_batch(false));
         if let Some(rewrite) = std::mem::replace(&mut process.rewrite, started) {
             rewrite.run();
         }
