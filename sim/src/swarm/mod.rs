@@ -15,6 +15,7 @@ mod conditions;
 mod rolling;
 mod outage;
 mod rollouts;
+mod races;
 mod setup;
 mod faults;
 mod work;

@@ -1,10 +1,11 @@
 //! Generates scenarios with staged rollouts.
 //!
-//! A tenth of them have no faults, and start good rollouts in quick succession. The others combine the usual faults with
-//! harmful values, failing consumers and interfering operators.
+//! A quarter of them start good rollouts in quick succession. The others combine the usual faults with
+//! harmful values, failing consumers and interfering operators. Both kinds can have a fault that races with a write of
+//! the protocol.
 
 use super::picker::Picker;
-use super::{ScenarioDraft, conditions, end_faults, faults, setup};
+use super::{ScenarioDraft, conditions, end_faults, faults, races, setup};
 use crate::scenario::{
     Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, Symptom, TimedCondition,
 };
@@ -31,13 +32,15 @@ struct Generator {
 
 pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     let mut generator = Generator::new(Picker::new("rollouts", seed));
-    let has_faults = generator.picker.chance(90);
+    let has_faults = generator.picker.chance(75);
+    let has_race = generator.picker.chance(if has_faults { 30 } else { 70 });
     generator.deploy();
+    generator.skew_clocks();
     if has_faults {
         generator.add_contested_rollouts();
         generator.add_cluster_faults();
     } else {
-        generator.add_good_rollouts();
+        generator.add_good_rollouts(if has_race { Duration::from_secs(25) } else { DURATION });
     }
     let Generator { mut picker, mut draft, mut conditions, .. } = generator;
     draft.acts.sort_by_key(|timed| timed.at_us);
@@ -56,6 +59,9 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     let mut scenario = ExtendedScenario { base, conditions };
     if has_faults && picker.chance(20) {
         conditions::add(&mut scenario, &mut picker);
+    }
+    if has_race {
+        races::add(&mut scenario, MAIN_KEY, draft.faults_until, &mut picker);
     }
     scenario
 }
@@ -107,10 +113,10 @@ impl Generator {
     }
 
     /// Repeats the start command, which the nodes refuse until the previous rollout has ended.
-    fn add_good_rollouts(&mut self) {
+    fn add_good_rollouts(&mut self, deadline: Duration) {
         let mut at = FIRST_START;
         while at < self.draft.faults_until {
-            self.add_start(at, DURATION);
+            self.add_start(at, deadline);
             at = at + Duration::from_millis(self.picker.between(300, 2_000));
         }
     }
@@ -185,13 +191,16 @@ impl Generator {
         }
     }
 
-    fn add_cluster_faults(&mut self) {
+    fn skew_clocks(&mut self) {
         if self.picker.chance(50) {
             for node in 0..self.draft.nodes {
-                let skew_us = self.picker.between(0, 50_000_000) as i64;
+                let skew_us = self.picker.between(0, 29_000_000) as i64;
                 self.draft.act(Duration::ZERO, Act::Clock { node, skew_us });
             }
         }
+    }
+
+    fn add_cluster_faults(&mut self) {
         faults::faults(&mut self.draft, &mut self.picker);
         end_faults(&mut self.draft, &mut self.picker);
         for timed in &mut self.draft.acts {

@@ -5,6 +5,7 @@ use crate::checkers::{Checker, Property, View};
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep};
 use rumormill_core::rollout::{Plan, ValueVersion};
+use rumormill_core::state::hlc::AHEAD_MAX;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeMap;
@@ -30,8 +31,13 @@ impl Progress {
 /// Returns the time that a wave may take beyond its soak, unless the scenario has faults or harmful values.
 fn wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
     let base = &scenario.base;
-    if !base.acts.iter().all(|timed| matches!(timed.act, Act::Set { .. })) {
-        return None;
+    for timed in &base.acts {
+        match timed.act {
+            Act::Set { .. } => {}
+            Act::Clock { skew_us, .. }
+                if timed.at_us.is_zero() && skew_us.unsigned_abs() < AHEAD_MAX.as_micros() / 2 => {}
+            _ => return None,
+        }
     }
     let mut machine_delay = Duration::ZERO;
     for timed in &scenario.conditions {

@@ -1,0 +1,62 @@
+//! Adds faults immediately after a write of the rollout protocol, while its rumor is in flight.
+//!
+//! Faults at random times rarely hit these milliseconds. The generator finds them by running the scenario.
+
+use super::picker::Picker;
+use crate::machine::{MachineEvent, MachineRecord};
+use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep, Timed};
+use crate::sim::Sim;
+use rumormill_core::{Duration, Instant};
+
+/// Disturbs one write before `until`, and lets operators race with it on `key`.
+pub(super) fn add(scenario: &mut ExtendedScenario, key: &str, until: Duration, picker: &mut Picker) {
+    let Some(write) = choose_write(scenario, until, picker) else { return };
+    let writer = write.node;
+    let at = write.at.since(Instant::ZERO) + Duration::from_micros(picker.pick(&[1, 5_000, 30_000, 100_000]));
+    let end = at + Duration::from_millis(picker.pick(&[10, 1_500, 6_000]));
+    let acts = &mut scenario.base.acts;
+    if picker.chance(60) {
+        acts.push(Timed { at_us: at, act: Act::Partition { groups: vec![vec![writer]] } });
+        acts.push(Timed { at_us: end, act: Act::Heal });
+    }
+    if picker.chance(50) {
+        let act =
+            if picker.chance(50) { Act::PowerCut { node: writer } } else { Act::Crash { node: writer } };
+        acts.push(Timed { at_us: at, act });
+        acts.push(Timed {
+            at_us: end,
+            act: Act::Restart { node: writer, data: picker.chance(70), moved: false },
+        });
+    }
+    let node = picker.between_u32(0, scenario.base.nodes - 1);
+    let key = key.into();
+    match picker.between(1, 7) {
+        1..=2 => acts.push(Timed { at_us: at, act: Act::Set { node, key, value: "override".into() } }),
+        3 => acts.push(Timed { at_us: at, act: Act::Delete { node, key } }),
+        4 => scenario.schedule(at, Condition::Rollout(RolloutStep::Abort { node, key })),
+        _ => {}
+    }
+    scenario.base.acts.sort_by_key(|timed| timed.at_us);
+}
+
+/// Returns a write of the protocol, preferably a commit.
+fn choose_write(scenario: &ExtendedScenario, until: Duration, picker: &mut Picker) -> Option<MachineRecord> {
+    let mut sim = Sim::extended(scenario.clone()).expect("generated scenarios are valid");
+    sim.set_hashing(false);
+    sim.keep_trace(0);
+    sim.take_machine_records();
+    sim.run_until(Instant::ZERO + until, u32::MAX);
+    let records = sim.take_machine_records();
+    let mut candidates = Vec::new();
+    for record in &records {
+        match record.event {
+            MachineEvent::Committed { .. } => candidates.push((40, record)),
+            MachineEvent::ProtocolWrote => candidates.push((1, record)),
+            _ => {}
+        }
+    }
+    if candidates.is_empty() {
+        return None;
+    }
+    Some(picker.pick_weighted(&candidates).clone())
+}
