@@ -56,11 +56,7 @@ pub(super) fn table() -> Table {
         title: "Delivery of 10,000 writes",
         about: "Random nodes write 10,000 distinct keys, one per millisecond, with the default latency \
                 and rate limiter (seed 1). At this rate, the rate limiter causes nodes to batch several \
-                writes into one message. At the end, every key is read on every node.\n\n\
-                **Comparison (measured outside this simulator).** Without any injected fault, foca \
-                missed 21 of 200 updates at 10 nodes, and memberlist (Rust) missed 2 of 200 at 50 \
-                nodes. Those runs used a different workload, and the Rumormill figures below are \
-                simulated, so they are not directly comparable.",
+                writes into one message. At the end, every key is read on every node.",
         columns: &[
             "strategy",
             "nodes",

@@ -52,12 +52,7 @@ pub(super) fn table() -> Table {
         about: "The cluster uses the default settings, including a gossip interval of 1 s. Up to 100 \
                 nodes make one write each. After a minute, the traffic is measured for 30 s (seed 1). \
                 The target is less than 150 bytes per second and node at 100 nodes, with no growth in \
-                larger clusters apart from handshakes with new random peers.\n\n\
-                **Comparison (measured on real sockets).** With 100 nodes on loopback and an interval \
-                of 1 s, foca sent 141 bytes per second and node, memberlist (Rust) 208 and chitchat \
-                29,198. These figures include transport headers and the simulated figures below do not, \
-                so they are not directly comparable. [benchmarks.md](benchmarks.md) has figures for \
-                real Rumormill nodes, including headers.",
+                larger clusters apart from handshakes with new random peers.",
         columns: &[
             "strategy",
             "nodes",
