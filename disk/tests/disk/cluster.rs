@@ -72,9 +72,19 @@ fn recover_without_last_commit(journal: &Journal, writer: Writer, limits: Limits
     honest(&journal, writer, limits)
 }
 
+/// Returns 30 fixed seeds, or 100 fresh ones if `RUMORMILL_NIGHTLY` is set.
+fn power_seeds() -> std::ops::Range<u64> {
+    if std::env::var_os("RUMORMILL_NIGHTLY").is_none() {
+        return seeds(30);
+    }
+    let since_epoch = std::time::UNIX_EPOCH.elapsed().expect("the clock is after 1970");
+    let first = since_epoch.as_millis() as u64;
+    first..first + seeds(100).end
+}
+
 #[test]
 fn commits_survive_a_cluster_wide_power_failure() {
-    for seed in seeds(100) {
+    for seed in power_seeds() {
         let checked = check_on(&swarm::power_scenario(seed), recover_from_disk).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
@@ -82,7 +92,7 @@ fn commits_survive_a_cluster_wide_power_failure() {
 
 #[test]
 fn cluster_survives_some_damaged_disks() {
-    for seed in seeds(100) {
+    for seed in power_seeds() {
         let checked =
             check_on(&swarm::power_scenario(seed), recover_with_bit_flip).expect("a valid scenario");
         assert_eq!(checked.violation, None, "seed {seed}");

@@ -1,4 +1,4 @@
-use crate::support::{apply, engine, engines, ms, run_for, set, start, within};
+use crate::support::{apply, cases, engine, engines, ms, run_for, set, start, within};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Duration, MessageKind, NodeId, Strategy, Tuning};
 use rumormill_sim::{Act, Latency, Network, Scenario, Sim, Start};
@@ -105,7 +105,7 @@ fn idle_cluster_keeps_only_the_links_of_its_strategy() {
 /// that is briefly its child.
 #[test]
 fn simultaneous_joins_do_not_create_a_full_mesh() {
-    for nodes in [100, 300] {
+    for nodes in cases(1, [100, 300]) {
         for strategy in [Strategy::Tree, Strategy::Hybrid, Strategy::Plumtree] {
             let tuning = Tuning { strategy, ..Tuning::default() };
             let scenario = Scenario { nodes, tuning, start: Start::Join, ..Scenario::default() };

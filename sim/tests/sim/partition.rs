@@ -1,4 +1,4 @@
-use crate::support::{apply, engines, readings_agree, run_for, set, start, status_at, within};
+use crate::support::{apply, cases, engines, readings_agree, run_for, set, start, status_at, within};
 use rumormill_core::{Event, Health, Status, Strategy, TraceEvent, Tuning};
 use rumormill_sim::checkers::agreement::members_agree;
 use rumormill_sim::{Act, Scenario, Sim};
@@ -36,7 +36,7 @@ fn cut_and_heal(scenario: Scenario, inside: Vec<u32>, cut_ms: u64) -> (Sim, u64)
 
 #[test]
 fn nodes_converge_within_two_intervals_after_a_partition_heals() {
-    for (nodes, seeds) in [(2, 20), (3, 20), (10, 10), (100, 1)] {
+    for (nodes, seeds) in cases(3, [(2, 20), (3, 20), (10, 10), (100, 1)]) {
         for seed in 1..=seeds {
             for cut_ms in [1_500, 4_000, 12_000] {
                 let scenario = Scenario { nodes, seed, ..Scenario::default() };
@@ -81,7 +81,7 @@ fn healing_a_partition_withdraws_no_service() {
 /// partition. All other nodes either receive that message or do not need it.
 #[test]
 fn node_that_misses_a_refutation_still_converges() {
-    for seed in [1, 2] {
+    for seed in cases(1, [1, 2]) {
         let mut sim = start(Scenario { nodes: 100, seed, ..Scenario::default() });
         run_for(&mut sim, 2_500);
         apply(&mut sim, Act::Partition { groups: vec![(0..100).step_by(2).collect()] });

@@ -2,7 +2,7 @@
 //! them. The comment on each test names the project and its issue number.
 
 use crate::support::{
-    all_alive, apply, counted, engine, engines, ms, run_for, set, start, status_at, within,
+    all_alive, apply, cases, counted, engine, engines, ms, run_for, set, start, status_at, within,
 };
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::wire::FRAME_BYTES_MAX;
@@ -151,6 +151,7 @@ fn digest_stays_small_with_over_500_writers() {
     const NODES: u32 = 520;
     let mut sim = start(named("five-hundred-writers", NODES));
     sim.keep_trace(0);
+    sim.set_hashing(false);
     for node in 0..NODES {
         apply(&mut sim, Act::Increment { node, key: "n".into(), by: 1 });
     }
@@ -307,7 +308,7 @@ fn dissemination_terminates_on_high_latency_links() {
 /// indirect probes, so the node is no longer suspected (hashicorp/consul #5928).
 #[test]
 fn suspicions_stop_for_a_node_reachable_through_one_peer() {
-    for seed in 1..=3 {
+    for seed in cases(1, 1..=3) {
         let mut sim = start(Scenario { seed, ..named("one-way-in", 12) });
         run_for(&mut sim, 3_000);
         for other in 2..12 {
@@ -325,7 +326,7 @@ fn suspicions_stop_for_a_node_reachable_through_one_peer() {
 /// Writes reach and leave a node that can send to only one member (hashicorp/consul #5928).
 #[test]
 fn writes_flow_both_ways_for_a_node_that_can_send_to_only_one_peer() {
-    for seed in 1..=12 {
+    for seed in cases(3, 1..=12) {
         let mut sim = start(Scenario { seed, ..named("half-cut", 12) });
         run_for(&mut sim, 3_000);
         (2..12).for_each(|to| apply(&mut sim, Act::CutOneWay { from: 0, to }));

@@ -1,3 +1,4 @@
+use crate::support::cases;
 use rumormill_core::{Duration, Mode, Strategy};
 use rumormill_sim::spread::{self, SpreadConfig, SpreadResult};
 use rumormill_sim::theory;
@@ -56,7 +57,7 @@ fn tree_hops_and_messages_stay_within_theoretical_bounds() {
 /// (Pittel 1987) holds only up to an additive constant, so the tolerance of two rounds is empirical.
 #[test]
 fn random_push_rounds_match_theory() {
-    for (nodes, seeds) in [(10, 40), (100, 20), (1_000, 2)] {
+    for (nodes, seeds) in cases(2, [(10, 40), (100, 20), (1_000, 2)]) {
         let expected = theory::push_rounds(nodes);
         let results = runs(random(nodes, Mode::Push, seeds));
         assert!(results.iter().all(|result| result.informed == nodes));

@@ -1,4 +1,4 @@
-use crate::support::start;
+use crate::support::{cases, start, swarm_seeds};
 use rumormill_sim::{
     ExtendedScenario, Scenario, Sim, check, check_extended, check_extended_until_settled,
     check_until_settled, swarm,
@@ -108,24 +108,30 @@ fn regression_scenarios_violate_no_property() {
     }
 }
 
-/// Number of generated scenarios. An unoptimised build checks this many well within a minute.
-const SEEDS: u64 = 300;
-
-#[test]
-fn every_property_holds_in_the_first_seeds_of_the_swarm() {
+fn check_swarm(seeds: std::ops::Range<u64>, generate: fn(u64) -> ExtendedScenario) {
+    let count = seeds.end - seeds.start;
     let mut settled = 0;
-    for seed in 0..SEEDS {
-        let checked = check_extended_until_settled(&swarm::extended_scenario(seed))
-            .expect("generated scenarios are valid");
+    for seed in seeds {
+        let checked = check_extended_until_settled(&generate(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
         settled += u64::from(checked.settled);
     }
-    assert!(settled * 10 >= SEEDS * 9, "only {settled} of {SEEDS} runs settled");
+    assert!(settled * 10 >= count * 9, "only {settled} of {count} runs settled");
+}
+
+#[test]
+fn every_property_holds_in_the_swarm() {
+    check_swarm(swarm_seeds(60, 300), swarm::extended_scenario);
+}
+
+#[test]
+fn every_guarantee_holds_in_the_rollout_swarm() {
+    check_swarm(swarm_seeds(100, 2_000), swarm::rollout_scenario);
 }
 
 #[test]
 fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
-    for seed in 0..SEEDS {
+    for seed in swarm_seeds(30, 300) {
         let scenario = swarm::power_scenario(seed);
         let checked = check_until_settled(&scenario).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -134,7 +140,7 @@ fn no_committed_write_is_lost_when_the_power_fails_everywhere() {
 
 #[test]
 fn healing_partition_marks_no_reachable_member_down() {
-    for seed in 0..8 {
+    for seed in swarm_seeds(2, 8) {
         let checked = check_until_settled(&swarm::cut_scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
     }
@@ -143,7 +149,7 @@ fn healing_partition_marks_no_reachable_member_down() {
 #[test]
 fn every_property_holds_with_thousands_of_keys() {
     // These are the lowest seeds whose scenarios each take well under a second in an optimised build.
-    for seed in [3, 6, 7, 16, 18, 19] {
+    for seed in cases(2, [3, 6, 7, 16, 18, 19]) {
         let checked =
             check_until_settled(&swarm::large_scenario(seed)).expect("generated scenarios are valid");
         assert_eq!(checked.violation, None, "seed {seed}");
@@ -166,7 +172,7 @@ fn generated_scenarios_are_valid_deterministic_and_serializable() {
 
 #[test]
 fn checkers_do_not_affect_the_run() {
-    for seed in [3, 7, 8, 20, 33] {
+    for seed in cases(1, [3, 7, 8, 20, 33]) {
         let scenario = swarm::scenario(seed);
         let mut sim: Sim = start(scenario.clone());
         sim.run_to_end();
