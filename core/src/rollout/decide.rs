@@ -68,6 +68,8 @@ struct ActivePlan {
     value: Option<Value>,
     expires_at: Instant,
     was_live: bool,
+    /// Whether this node has written the commit.
+    has_committed: bool,
     attempt: Attempt,
     /// A failure that this node has noticed. It is final, even if the key returns to its stable value.
     failure: Option<Failure>,
@@ -90,7 +92,9 @@ impl Rollouts {
             let is_service_free = self.is_service_free(&self.active[index].record.plan.service);
             self.active[index].decide(is_service_free, &mut actions, store, machine, now);
         }
-        self.active.retain(|active| active.needs_closing || active.attempt.occupies_service());
+        self.active.retain(|active| {
+            active.needs_closing || active.turn_at.is_some() || active.attempt.occupies_service()
+        });
         actions
     }
 
@@ -156,6 +160,7 @@ impl ActivePlan {
             value: record.value.clone(),
             expires_at: now + record.plan.deadline,
             was_live: false,
+            has_committed: false,
             attempt: if participates { Attempt::NotStarted } else { Attempt::Ended },
             failure: None,
             turn_at: None,
@@ -187,7 +192,7 @@ impl ActivePlan {
             Stage::Committed | Stage::Stopped(_) => self.attempt = Attempt::Ended,
         }
 
-        let can_commit = status.stage() == Stage::Live && status.first_pending().is_none();
+        let can_commit = self.can_commit(&status);
         let can_close = self.needs_closing && !status.is_running();
         if !can_commit && !can_close {
             self.turn_at = None;
@@ -200,10 +205,26 @@ impl ActivePlan {
         if can_commit && let Some(value) = self.value.clone() {
             let write = Write { key: plan.key.clone(), value, ttl: None, stamp: Some(plan.id.stamp) };
             actions.push(Action::Commit { id: plan.id, write, token: plan.token.clone() });
-            outcome.committed_at = Some(unix);
+            outcome.committed_at.get_or_insert(unix);
+            self.has_committed = true;
         }
-        actions.extend(close(plan, outcome).map(Action::Write));
+        if self.needs_closing {
+            actions.extend(close(plan, outcome).map(Action::Write));
+        }
         self.needs_closing = false;
+        self.turn_at = None;
+    }
+
+    fn can_commit(&self, status: &Status) -> bool {
+        if self.has_committed || self.value.is_none() {
+            return false;
+        }
+        match status.stage() {
+            Stage::Live => status.first_pending().is_none(),
+            // The closed plan has arrived without the commit, which may have been lost together with its writer.
+            Stage::Committed => status.current == Some(status.plan.base),
+            Stage::AwaitingBase | Stage::Stopped(_) => false,
+        }
     }
 
     /// Returns the status in the replica, together with the failures that depend on this node's memory and clock.

@@ -146,6 +146,29 @@ fn isolated_participant_blocks_later_waves_and_reverts_at_the_deadline() {
 }
 
 #[test]
+fn commit_that_is_lost_with_its_writer_is_repeated() {
+    let mut sim = cluster(3);
+    step(&mut sim, rollout("new"));
+    while stage(&sim, 0) != Some(Stage::Committed) {
+        assert!(sim.now() < at(DEADLINE_MS));
+        sim.step();
+    }
+    // Each peer's first frame has the commit, and the second has the closed plan.
+    for peer in [1, 2] {
+        let commit = sim.in_flight().find(|frame| frame.to == peer && frame.sent_at == sim.now());
+        apply(&mut sim, Act::Drop { frame: commit.expect("the commit is in flight").id });
+    }
+    apply(&mut sim, Act::Crash { node: 0 });
+    within(&mut sim, 1_000, "closed", |sim| stage(sim, 1) == Some(Stage::Committed));
+    let is_staged = |sim: &Sim| sim.machine(1).is_some_and(|machine| machine.is_staged);
+    run_for(&mut sim, 500);
+    assert!(is_staged(&sim));
+    within(&mut sim, 5_000, "stable", |sim| !is_staged(sim));
+    assert_eq!(users_of(&sim, "new"), [1, 2]);
+    assert_eq!(violated_guarantee(&sim.recorded_extended()), None);
+}
+
+#[test]
 fn only_the_closed_plan_remains_after_the_reports_have_expired() {
     let mut sim = cluster(3);
     step(&mut sim, rollout("new"));
