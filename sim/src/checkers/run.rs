@@ -164,7 +164,9 @@ impl Run {
         let Totals { events, messages, .. } = self.sim.totals();
         let fault_history = self.fault_history.deadlines(&self.sim);
         let quiet = fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
-        let settled = quiet || self.settled_at.is_some();
+        // The deadlines of rollouts are later than that of convergence, so only an observed result counts.
+        let has_rollouts = self.sim.machine_model(0).is_some();
+        let settled = (quiet && !has_rollouts) || self.settled_at.is_some();
         Checked { violation, settled, writes: self.ledger.writes().len() as u32, events, messages }
     }
 

@@ -2,7 +2,7 @@
 
 use super::environment::{Context, Timer};
 use super::records::MachineEvent;
-use crate::scenario::Symptom;
+use crate::scenario::{RolloutRule, Symptom};
 use rumormill_core::rollout::{self, Rejection, RolloutId};
 use rumormill_core::store::{Key, Value};
 use rumormill_core::{Duration, Instant};
@@ -192,6 +192,11 @@ impl Consumer {
         }
         let output = process.desired_output(self.saved_value.as_ref());
         if output == self.loaded_output {
+            return;
+        }
+        if output.value == self.saved_value
+            && context.environment.omitted_rules.contains(&RolloutRule::Restore)
+        {
             return;
         }
         // A commit leaves the file unchanged, and needs no command.

@@ -31,6 +31,7 @@ pub(crate) enum MachineEvent {
     Staged {
         id: RolloutId,
         consumers: Vec<u32>,
+        generation: Generation,
         data_since: Generation,
     },
     /// The node sent a staged value to a consumer while reads of the key returned `current`.
@@ -43,6 +44,7 @@ pub(crate) enum MachineEvent {
     /// The node committed a value, which superseded the values with these timestamps.
     Committed {
         id: RolloutId,
+        write_id: Option<u64>,
         superseded: Vec<Hlc>,
     },
     /// The service now uses this value from a consumer. `rollout` is set if the value is staged.

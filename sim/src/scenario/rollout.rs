@@ -133,6 +133,12 @@ pub enum RolloutRule {
     NoSkipping,
     /// A start mark survives a restart.
     StartMark,
+    /// A consumer restores its stable output when the staged value is withdrawn.
+    Restore,
+    /// A node that sees all passes writes the value.
+    Commit,
+    /// The commit has the plan's timestamp.
+    PlanTimestamp,
 }
 
 impl Defect {

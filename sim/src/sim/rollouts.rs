@@ -1,4 +1,4 @@
-//! Drives each node's rollout state machine. It is called only on the occasions that `Rollouts::decide` documents.
+//! Drives each node's rollout state machine. It is called on the same occasions as on a native node.
 
 use super::Sim;
 use crate::machine::{LocalFacts, MachineEvent, Timer};
@@ -140,18 +140,25 @@ impl Sim {
                 context.set_timer(Timer::MarksSaved, MARK_DURATION);
             }
             Action::Write(write) => self.apply_protocol_write(node, write),
-            Action::Commit { id, write, .. } => {
+            Action::Commit { .. } if self.environment.omitted_rules.contains(&RolloutRule::Commit) => {}
+            Action::Commit { id, mut write, .. } => {
+                if self.environment.omitted_rules.contains(&RolloutRule::PlanTimestamp) {
+                    write.stamp = None;
+                }
                 let (writes, _) =
                     self.ready_store(node).expect("the node is ready").register_writes(&write.key);
                 let superseded = writes.iter().map(|write| Hlc(write.stamp_us)).collect();
-                self.record_machine_event(node, MachineEvent::Committed { id, superseded });
+                let key = write.key.clone();
                 self.apply_protocol_write(node, write);
+                let (_, write_id) = self.ready_store(node).expect("the node is ready").register_writes(&key);
+                self.record_machine_event(node, MachineEvent::Committed { id, write_id, superseded });
             }
         }
     }
 
     /// Completes the consumers' pending requests if the staged value has changed.
     fn publish_staged_value(&mut self, node: u32) {
+        let generation = self.hosts[node].generation;
         let data_since = self.hosts[node].data_since;
         let (machine, mut context) = self.machine_mut(node);
         let staged = machine.agent.rollouts.staged().next();
@@ -161,7 +168,7 @@ impl Sim {
         }
         if let Some(staged) = staged {
             let consumers = machine.agent.connected_consumers(&staged.plan.key);
-            context.record(MachineEvent::Staged { id: staged.plan.id, consumers, data_since });
+            context.record(MachineEvent::Staged { id: staged.plan.id, consumers, generation, data_since });
         }
         machine.agent.staged_id = staged_id;
         for consumer in &machine.consumers {

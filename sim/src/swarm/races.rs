@@ -10,11 +10,24 @@ use rumormill_core::{Duration, Instant};
 
 /// Disturbs one write before `until`, and lets operators race with it on `key`.
 pub(super) fn add(scenario: &mut ExtendedScenario, key: &str, until: Duration, picker: &mut Picker) {
-    let Some(write) = choose_write(scenario, until, picker) else { return };
+    let mut sim = dry_run(scenario, until);
+    let Some(write) = choose_write(&sim.take_machine_records(), picker) else { return };
     let writer = write.node;
     let at = write.at.since(Instant::ZERO) + Duration::from_micros(picker.pick(&[1, 5_000, 30_000, 100_000]));
     let end = at + Duration::from_millis(picker.pick(&[10, 1_500, 6_000]));
     let acts = &mut scenario.base.acts;
+    if picker.chance(40) {
+        // Each peer misses this write, but can receive the writer's next one.
+        let at_us = write.at.since(Instant::ZERO) + Duration::from_micros(1);
+        for peer in 0..sim.nodes() {
+            let frames = sim
+                .landed()
+                .filter(|frame| frame.from == writer && frame.to == peer && frame.sent_at == write.at);
+            if let Some(frame) = frames.map(|frame| frame.id).min() {
+                acts.push(Timed { at_us, act: Act::Drop { frame } });
+            }
+        }
+    }
     if picker.chance(60) {
         acts.push(Timed { at_us: at, act: Act::Partition { groups: vec![vec![writer]] } });
         acts.push(Timed { at_us: end, act: Act::Heal });
@@ -39,16 +52,20 @@ pub(super) fn add(scenario: &mut ExtendedScenario, key: &str, until: Duration, p
     scenario.base.acts.sort_by_key(|timed| timed.at_us);
 }
 
-/// Returns a write of the protocol, preferably a commit.
-fn choose_write(scenario: &ExtendedScenario, until: Duration, picker: &mut Picker) -> Option<MachineRecord> {
+fn dry_run(scenario: &ExtendedScenario, until: Duration) -> Sim {
     let mut sim = Sim::extended(scenario.clone()).expect("generated scenarios are valid");
     sim.set_hashing(false);
     sim.keep_trace(0);
+    sim.keep_landed(u32::MAX);
     sim.take_machine_records();
     sim.run_until(Instant::ZERO + until, u32::MAX);
-    let records = sim.take_machine_records();
+    sim
+}
+
+/// Returns a write of the protocol, preferably a commit.
+fn choose_write(records: &[MachineRecord], picker: &mut Picker) -> Option<MachineRecord> {
     let mut candidates = Vec::new();
-    for record in &records {
+    for record in records {
         match record.event {
             MachineEvent::Committed { .. } => candidates.push((40, record)),
             MachineEvent::ProtocolWrote => candidates.push((1, record)),

@@ -6,6 +6,7 @@
 
 use super::picker::Picker;
 use super::{ScenarioDraft, conditions, end_faults, faults, races, setup};
+use crate::checkers::Bounds;
 use crate::scenario::{
     Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, Symptom, TimedCondition,
 };
@@ -19,9 +20,6 @@ const OTHER_KEY: &str = "limits";
 /// The time by which the nodes are usually ready and have the first values.
 const FIRST_START: Duration = Duration::from_secs(2);
 
-/// The length of a scenario, which exceeds all liveness deadlines. A run normally settles within a minute.
-const DURATION: Duration = Duration::from_secs(3_600);
-
 struct Generator {
     picker: Picker,
     draft: ScenarioDraft,
@@ -34,13 +32,14 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     let mut generator = Generator::new(Picker::new("rollouts", seed));
     let has_faults = generator.picker.chance(75);
     let has_race = generator.picker.chance(if has_faults { 30 } else { 70 });
+    let ample_deadline = generator.ample_deadline();
     generator.deploy();
     generator.skew_clocks();
     if has_faults {
         generator.add_contested_rollouts();
         generator.add_cluster_faults();
     } else {
-        generator.add_good_rollouts(if has_race { Duration::from_secs(25) } else { DURATION });
+        generator.add_good_rollouts(if has_race { Duration::from_secs(25) } else { ample_deadline });
     }
     let Generator { mut picker, mut draft, mut conditions, .. } = generator;
     draft.acts.sort_by_key(|timed| timed.at_us);
@@ -53,7 +52,8 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
         network: draft.network,
         limits: setup::limits(&mut picker, false),
         acts: draft.acts,
-        until_us: DURATION,
+        // This exceeds all liveness deadlines. A run normally settles within two minutes.
+        until_us: ample_deadline * 3,
         ..Scenario::default()
     };
     let mut scenario = ExtendedScenario { base, conditions };
@@ -90,6 +90,13 @@ impl Generator {
             soak: Duration::from_millis(picker.pick(&[0, 300, 1_000, 2_000])),
             picker,
         }
+    }
+
+    /// Returns a deadline that three waves meet even with the slowest permitted replication.
+    fn ample_deadline(&self) -> Duration {
+        let draft = &self.draft;
+        let bounds = Bounds::of(&draft.tuning, &draft.network, draft.nodes, draft.faults_until);
+        (bounds.expect("the generated settings converge").equal + Duration::from_secs(15)) * 4
     }
 
     fn deploy(&mut self) {

@@ -43,7 +43,7 @@ fn rollout(value: &str) -> RolloutStep {
 /// Returns a cluster whose services all use the value "old".
 fn cluster(nodes: u32) -> Sim {
     let limits = Limits { deletes_us: ms(10_000), ..Limits::default() };
-    let mut sim = start(Scenario { nodes, limits, until_us: ms(600_000), ..Scenario::default() });
+    let mut sim = start(Scenario { nodes, limits, until_us: ms(3_600_000), ..Scenario::default() });
     step(&mut sim, deploy(1, CHECK_MS));
     set(&mut sim, 0, KEY, "old");
     run_for(&mut sim, 5_000);
@@ -73,6 +73,7 @@ fn is_committed(sim: &Sim) -> bool {
 
 fn violated_guarantee(scenario: &ExtendedScenario) -> Option<u8> {
     let checked = check_extended_until_settled(scenario).expect("the scenario is valid");
+    assert!(checked.settled || checked.violation.is_some(), "the run ended too early");
     let violation = checked.violation?;
     Some(violation.rollout_guarantee().unwrap_or_else(|| panic!("{violation}")))
 }
@@ -235,6 +236,50 @@ fn without_the_start_mark_a_machine_retries_a_fatal_value() {
     run_for(&mut sim, 1_000);
     apply(&mut sim, Act::Heal);
     check_rule(&sim, RolloutRule::StartMark, 4);
+}
+
+#[test]
+fn without_the_restore_an_aborted_value_outlives_the_deadline() {
+    let mut sim = cluster(3);
+    step(&mut sim, rollout("new"));
+    run_for(&mut sim, 1_000);
+    step(&mut sim, RolloutStep::Abort { node: 1, key: KEY.into() });
+    check_rule(&sim, RolloutRule::Restore, 3);
+}
+
+#[test]
+fn without_the_plan_timestamp_a_commit_overwrites_an_emergency_write() {
+    let mut sim = cluster(4);
+    step(&mut sim, RolloutStep::RelayOnly { node: 3 });
+    let mut start = rollout("new");
+    if let RolloutStep::Start { without_unavailable, .. } = &mut start {
+        *without_unavailable = true;
+    }
+    step(&mut sim, start);
+    run_for(&mut sim, 1_000);
+    apply(&mut sim, Act::Partition { groups: vec![vec![3]] });
+    set(&mut sim, 3, KEY, "fix");
+    run_for(&mut sim, 20_000);
+    apply(&mut sim, Act::Heal);
+    check_rule(&sim, RolloutRule::PlanTimestamp, 5);
+}
+
+#[test]
+fn without_the_commit_the_outcome_is_false() {
+    let mut sim = cluster(3);
+    step(&mut sim, rollout("new"));
+    check_rule(&sim, RolloutRule::Commit, 6);
+}
+
+#[test]
+fn without_the_commit_a_good_rollout_with_an_ample_deadline_stalls() {
+    let mut sim = cluster(3);
+    let mut start = rollout("new");
+    if let RolloutStep::Start { deadline_us, .. } = &mut start {
+        *deadline_us = ms(3_000_000);
+    }
+    step(&mut sim, start);
+    check_rule(&sim, RolloutRule::Commit, 7);
 }
 
 #[test]

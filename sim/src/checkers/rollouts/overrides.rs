@@ -3,14 +3,16 @@
 
 use crate::checkers::{Checker, Property, View};
 use crate::machine::{MachineEvent, MachineRecord};
-use rumormill_core::rollout::{Plan, RolloutId, ValueVersion};
+use rumormill_core::rollout::{Plan, RolloutId};
 use rumormill_core::state::hlc::AHEAD_MAX;
-use rumormill_core::{Hlc, Instant};
+use rumormill_core::{Hlc, Instant, Store};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Overrides {
     plans: BTreeMap<RolloutId, Plan>,
+    /// The rollout of each commit, by the ID of its write.
+    commits: BTreeMap<u64, RolloutId>,
     /// For each rollout, the timestamps of the writes that were made with knowledge of it.
     informed_writes: BTreeMap<RolloutId, BTreeSet<Hlc>>,
     /// The extremes of the clocks' offsets from the simulated time.
@@ -19,6 +21,11 @@ pub(super) struct Overrides {
 }
 
 impl Overrides {
+    fn is_commit_visible(&self, id: RolloutId, store: &Store) -> bool {
+        let (_, winner) = store.register_writes(&self.plans[&id].key);
+        winner.and_then(|write_id| self.commits.get(&write_id)) == Some(&id)
+    }
+
     fn observe_clocks(&mut self, view: &View<'_>) {
         for node in view.sim.iter() {
             let offset = node.clock - view.sim.now().since(Instant::ZERO);
@@ -55,7 +62,10 @@ impl Checker for Overrides {
             MachineEvent::ClientWrote { version: Some(version), known: Some(known), .. } => {
                 self.informed_writes.entry(*known).or_default().insert(version.stamp);
             }
-            MachineEvent::Committed { id, superseded } => {
+            MachineEvent::Committed { id, write_id, superseded } => {
+                if let Some(write_id) = write_id {
+                    self.commits.insert(*write_id, *id);
+                }
                 self.check_losers(*id, superseded, record.node, view)?
             }
             MachineEvent::Served { id, current } if *current != Some(self.plans[id].base) => {
@@ -73,7 +83,7 @@ impl Checker for Overrides {
             let plan = &self.plans[id];
             for node in view.sim.iter() {
                 let Some(engine) = node.engine else { continue };
-                if ValueVersion::current(engine.state(), &plan.key) == Some(plan.target) {
+                if self.is_commit_visible(*id, engine.state()) {
                     let (writes, winner) = engine.state().register_writes(&plan.key);
                     let losers = writes.iter().filter(|write| Some(write.id) != winner);
                     let stamps: Vec<Hlc> = losers.map(|write| Hlc(write.stamp_us)).collect();

@@ -44,7 +44,7 @@ fn wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
         match timed.condition {
             Condition::Rollout(RolloutStep::Start { .. }) => {}
             _ if !timed.at_us.is_zero() => return None,
-            Condition::Rollout(RolloutStep::RelayOnly { .. }) => {}
+            Condition::Rollout(RolloutStep::RelayOnly { .. } | RolloutStep::OmitRule(_)) => {}
             Condition::Rollout(RolloutStep::Deploy { command_us, check_us, .. }) => {
                 machine_delay = machine_delay.max((command_us + check_us) * 2);
             }

@@ -8,8 +8,8 @@ use crate::machine::Machine;
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::ExtendedScenario;
 use rumormill_core::rollout::{RolloutId, Stage, Status, planned_keys};
-use rumormill_core::{Duration, Store};
-use std::collections::BTreeSet;
+use rumormill_core::{Duration, Store, Writer};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An upper bound on the time until any node has its turn to close a plan.
 const CLOSING_TIME: Duration = Duration::from_secs(40);
@@ -18,6 +18,8 @@ pub(super) struct Settling {
     command_duration: Duration,
     deadline_max: Duration,
     commits: BTreeSet<RolloutId>,
+    /// The rollout that each generation of a node staged last.
+    last_staged: BTreeMap<Writer, RolloutId>,
 }
 
 impl Settling {
@@ -26,6 +28,7 @@ impl Settling {
             command_duration: scenario.longest_command(),
             deadline_max: Duration::ZERO,
             commits: BTreeSet::new(),
+            last_staged: BTreeMap::new(),
         }
     }
 
@@ -45,7 +48,9 @@ impl Settling {
             if status.stage() == Stage::Committed && !self.commits.contains(&id) {
                 return Err(format!("G6: {name} shows {id} as committed, but no node has committed it"));
             }
-            if status.stage() == Stage::Committed && status.current == Some(status.plan.base) {
+            // Like any write, a commit can be lost with its writer. A node that still has the value must repeat it.
+            let had_value = self.last_staged.get(store.writer()) == Some(&id) && status.failure.is_none();
+            if had_value && status.stage() == Stage::Committed && status.current == Some(status.plan.base) {
                 return Err(format!("G6: {name} shows {id} as committed, but the key has its old value"));
             }
         }
@@ -75,9 +80,13 @@ impl Checker for Settling {
         Property::Services
     }
 
-    fn on_machine_record(&mut self, record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
+    fn on_machine_record(&mut self, record: &MachineRecord, view: &View<'_>) -> Result<(), String> {
         match &record.event {
             MachineEvent::Planned { plan, .. } => self.deadline_max = self.deadline_max.max(plan.deadline),
+            MachineEvent::Staged { id, generation, .. } => {
+                let node = view.sim.node(record.node).id.clone();
+                self.last_staged.insert(Writer { node, generation: *generation }, *id);
+            }
             MachineEvent::Committed { id, .. } => {
                 self.commits.insert(*id);
             }
