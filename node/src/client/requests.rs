@@ -149,7 +149,9 @@ impl Client {
 
     /// Sets the keys, and limits requests to the permissions of `role`.
     pub(crate) fn with_proofs(mut self, proofs: Option<Arc<Proofs>>, role: Role) -> Self {
-        (self.proofs, self.role, self.idle) = (proofs, role, None);
+        self.proofs = proofs;
+        self.role = role;
+        self.idle = None;
         self
     }
 
@@ -378,7 +380,8 @@ impl Client {
     }
 
     async fn failure(&self, response: Response<Incoming>) -> ClientError {
-        let (status, kind) = (response.status(), response.headers().get(header::CONTENT_TYPE).cloned());
+        let status = response.status();
+        let kind = response.headers().get(header::CONTENT_TYPE).cloned();
         let is_problem = kind.is_some_and(|kind| kind == "application/problem+json");
         let body = match self.whole(response).await {
             Ok(body) => body,

@@ -45,7 +45,9 @@ impl Client {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
         let (response, _) =
             self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
-        let (client, path, position) = (self.clone(), path.to_owned(), after.map(str::to_owned));
+        let client = self.clone();
+        let path = path.to_owned();
+        let position = after.map(str::to_owned);
         Ok(WatchStream {
             client,
             path,

@@ -130,7 +130,8 @@ fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
 fn run_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
     let tuning = args.tuning.tuning_over(Tuning { arity: maelstrom::ARITY, ..Tuning::default() })?;
     tuning.check().map_err(|error| exit::Exit::usage(error.to_string()))?;
-    let (input, output) = (BufReader::new(std::io::stdin()), std::io::stdout().lock());
+    let input = BufReader::new(std::io::stdin());
+    let output = std::io::stdout().lock();
     Ok(maelstrom::run(tuning, args.workload, input, output)?)
 }
 

@@ -57,7 +57,8 @@ fn command_list(program: &Command) -> String {
     let mut commands: Vec<_> = program.get_subcommands().map(|it| (it.get_name(), about(it))).collect();
     commands.push(("help", "Print this message or the help of a command".to_owned()));
     let styles = Styles::default();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let mut list = String::new();
     for (heading, names) in GROUPS {
         let position = |name: &str| names.iter().position(|listed| *listed == name);
@@ -76,7 +77,8 @@ fn command_list(program: &Command) -> String {
 
 /// Wraps a command's description with a hanging indent. Every word is preceded by a space.
 fn wrapped(about: &str) -> String {
-    let (mut text, mut column) = (String::new(), NAME_WIDTH);
+    let mut text = String::new();
+    let mut column = NAME_WIDTH;
     for word in about.split_whitespace() {
         if column + 1 + word.len() > WIDTH {
             let _ = write!(text, "\n{:NAME_WIDTH$}", "");

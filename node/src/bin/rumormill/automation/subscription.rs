@@ -99,7 +99,8 @@ pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> a
             if instance.reason == NOT_CHECKED
                 && let Some(old) = previous.iter().find(|old| old.id == instance.id)
             {
-                (instance.health, instance.reason) = (old.health, old.reason.clone());
+                instance.health = old.health;
+                instance.reason = old.reason.clone();
             }
             local.push(instance.clone());
         }

@@ -128,7 +128,8 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         parsed(&text).map_err(invalid)?
     };
     drop(text);
-    let (client, all) = (client(target)?, lines.len());
+    let client = client(target)?;
+    let all = lines.len();
     let progress = Progress::start("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
     let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
@@ -141,8 +142,11 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     // Revocations come first, so that a client without the admin role fails before it has restored any data.
     let (revocations, data) = lines.into_iter().partition(|line| line.revoked_token().is_some());
     let mut done = std::pin::pin!(restore_all(revocations).chain(restore_all(data)));
-    let (mut written, mut replaced, mut kept, mut ended, mut refused) =
-        (0_usize, 0_usize, 0_usize, 0_usize, 0_usize);
+    let mut written = 0_usize;
+    let mut replaced = 0_usize;
+    let mut kept = 0_usize;
+    let mut ended = 0_usize;
+    let mut refused = 0_usize;
     while let Some((restored, key)) = done.next().await {
         progress.advance(1);
         match restored {
@@ -317,7 +321,8 @@ impl Restorer {
                 return Ok(restored);
             }
             Kind::Counter => {
-                let (wanted, existing) = (sum(value).unwrap_or(0), existing.and_then(sum).unwrap_or(0));
+                let wanted = sum(value).unwrap_or(0);
+                let existing = existing.and_then(sum).unwrap_or(0);
                 let body = CounterBody { by: wanted.wrapping_sub(existing) };
                 let path = format!("counters/{name}");
                 self.client.send_with::<Value>(Method::POST, &path, &condition, Some(&body)).await?;

@@ -105,7 +105,8 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     let ExtendedStatus { base: status, extension, .. } = status;
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
-    let (store, done) = (&status.store, &status.totals);
+    let store = &status.store;
+    let done = &status.totals;
     let (entries, capacity) = match &extension.scope {
         Some(scope) => (
             "unknown number of".to_owned(),
@@ -524,6 +525,7 @@ fn started(generation: Generation) -> String {
 
 /// Formats a Unix time in microseconds as the time of day in UTC.
 fn clock(us: u64) -> String {
-    let (ms, day) = (us / 1_000 % 1_000, us / 1_000_000 % 86_400);
+    let ms = us / 1_000 % 1_000;
+    let day = us / 1_000_000 % 86_400;
     format!("{:02}:{:02}:{:02}.{ms:03}Z", day / 3_600, day / 60 % 60, day % 60)
 }

@@ -23,7 +23,8 @@ struct KeyUsage {
 pub(crate) async fn run(target: &Target) -> anyhow::Result<()> {
     let client = client(target)?;
     let MemberList { members } = client.get("members").await.map_err(explain)?;
-    let (mut held, mut unknown) = (BTreeMap::<String, KeyUsage>::new(), Vec::new());
+    let mut held = BTreeMap::<String, KeyUsage>::new();
+    let mut unknown = Vec::new();
     for member in members.iter().filter(|member| member.status.is_active()) {
         let status = match &member.address {
             Some(address) => client.at_member(address).map_err(explain)?.get("status").await.ok(),

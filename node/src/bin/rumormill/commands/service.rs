@@ -24,9 +24,12 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             checks,
             target,
         } => {
-            let (tags, reason) = (tag.into_iter().collect(), reason.unwrap_or_default());
+            let tags = tag.into_iter().collect();
+            let reason = reason.unwrap_or_default();
             let mut body = InstanceBody::from(Service { name, health, reason, address, port, tags, ttl_ms });
-            (body.id, body.labels, body.persist) = (id, (!label.is_empty()).then_some(label), persist);
+            body.id = id;
+            body.labels = (!label.is_empty()).then_some(label);
+            body.persist = persist;
             body.checks = checks.bodies();
             (client(&target)?.register(&body).await, Some(body.name), target)
         }

@@ -235,7 +235,8 @@ fn printed_configuration_round_trips() {
     let first = load_all(None, &[("RUMORMILL_NAME", "a")], &["--interval-ms", "5000", "--join", "b:1"])
         .expect("valid");
     let printed = as_yaml(&first.origins);
-    assert!(printed.contains("# RUMORMILL_NAME") && printed.contains("# --interval-ms"), "{printed}");
+    assert!(printed.contains("# RUMORMILL_NAME"), "{printed}");
+    assert!(printed.contains("# --interval-ms"), "{printed}");
     let again = load_all(Some(&folder.file("printed.yaml", &printed)), &[], &[]).expect("valid");
     assert_eq!(
         (again.name, again.join, again.tuning),

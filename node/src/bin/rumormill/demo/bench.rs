@@ -94,7 +94,8 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
     let tuning = args.tuning.tuning()?;
     let mut times: Vec<f64> = updates.iter().filter_map(|update| update.ms).collect();
     times.sort_by(f64::total_cmp);
-    let (seconds, count) = (spent.span.as_secs_f64(), f64::from(args.updates));
+    let seconds = spent.span.as_secs_f64();
+    let count = f64::from(args.updates);
     let nodes = f64::from(args.nodes);
     let per_update = |spent: u64, idle: f64| ((spent as f64 - idle * nodes * seconds) / count).max(0.0);
     let summary = Summary {
@@ -168,7 +169,8 @@ impl Cluster {
             Self { clients: Vec::new(), names: Vec::new(), handles: Vec::new(), children: Vec::new() };
         let digits = count.to_string().len();
         let name = |at: usize| format!("n{:0digits$}", at + 1);
-        let (tuning, pages) = (args.tuning.tuning()?, Pages::default());
+        let tuning = args.tuning.tuning()?;
+        let pages = Pages::default();
         let found = args.key_file.as_deref().map(|path| key_file::find(Some(path))).transpose()?.flatten();
         let (key_file, keys) = found.unzip();
         let mut stage = DemoCluster { specs: Vec::new(), tuning, pages, keys, nodes: Vec::new() };
@@ -180,7 +182,8 @@ impl Cluster {
         for at in 0..count {
             cluster.names.push(stage.specs[at].name.clone());
             if args.processes {
-                let (spec, first) = (&stage.specs[at], &stage.specs[0]);
+                let spec = &stage.specs[at];
+                let first = &stage.specs[0];
                 let mut command = processes::command(spec, first, &args.tuning, key_file.as_deref())?;
                 processes::add_options(&mut command, &PageArgs::default(), &LogArgs::default());
                 let child = processes::spawn(spec, command)?;
@@ -268,7 +271,8 @@ impl Cluster {
 
     /// Returns the total number of messages and bytes sent by all nodes.
     async fn sent(&self) -> anyhow::Result<(u64, u64)> {
-        let (mut messages, mut bytes) = (0, 0);
+        let mut messages = 0;
+        let mut bytes = 0;
         for at in 0..self.names.len() {
             let totals = self.status(at).await?.totals;
             messages += totals.sent_messages;
@@ -279,9 +283,11 @@ impl Cluster {
 
     async fn idle(&self, span: Duration) -> anyhow::Result<Idle> {
         let before = self.sent().await?;
-        let (begun, cpu_before) = (Instant::now(), self.cpu_seconds());
+        let begun = Instant::now();
+        let cpu_before = self.cpu_seconds();
         sleep(span).await;
-        let (seconds, cpu_after) = (begun.elapsed().as_secs_f64(), self.cpu_seconds());
+        let seconds = begun.elapsed().as_secs_f64();
+        let cpu_after = self.cpu_seconds();
         let after = self.sent().await?;
         let nodes = self.names.len() as f64;
         let rate = |before: u64, after: u64| (after - before) as f64 / seconds / nodes;
@@ -299,7 +305,8 @@ impl Cluster {
         args: &BenchSpreadArgs,
         mut arrivals: Arrivals,
     ) -> anyhow::Result<(Vec<Update>, Spent)> {
-        let (before, begun) = (self.sent().await?, Instant::now());
+        let before = self.sent().await?;
+        let begun = Instant::now();
         let mut updates = Vec::new();
         let mut seed = args.seed;
         for number in 0..args.updates {
@@ -314,7 +321,8 @@ impl Cluster {
             updates.push(update);
             sleep(Duration::from_millis(args.pause_ms)).await;
         }
-        let (span, after) = (begun.elapsed(), self.sent().await?);
+        let span = begun.elapsed();
+        let after = self.sent().await?;
         if !args.json {
             progress("");
         }
@@ -365,7 +373,8 @@ impl Cluster {
             // The process name can contain any character, so count fields from its closing parenthesis. utime
             // and stime are fields 14 and 15.
             let mut fields = text.rsplit_once(')')?.1.split_whitespace().skip(11);
-            let (user, system): (u64, u64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+            let user: u64 = fields.next()?.parse().ok()?;
+            let system: u64 = fields.next()?.parse().ok()?;
             Some(user + system)
         };
         let total: Option<u64> = self.pids().into_iter().map(ticks).sum();

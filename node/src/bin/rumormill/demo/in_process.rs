@@ -19,7 +19,8 @@ const LINK_LIFETIME: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     let pages = config::pages(&args.pages, std::env::vars_os()).map_err(config::Invalid::into_error)?;
-    let (specs, tuning) = (specs(&args)?, args.tuning.tuning()?);
+    let specs = specs(&args)?;
+    let tuning = args.tuning.tuning()?;
     let keys = key_file::for_demo(&args.key, args.insecure)?.map(|(_, keys)| keys);
     let mut cluster = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
     for at in 0..cluster.specs.len() {
@@ -66,7 +67,8 @@ async fn end(nodes: &[NodeHandle]) {
 
 /// Assigns a name and a consecutive port to each node. Names are zero-padded so that they sort numerically.
 pub(crate) fn specs(args: &DemoArgs) -> anyhow::Result<Vec<NodeSpec>> {
-    let (first, count) = (args.listen, args.nodes);
+    let first = args.listen;
+    let count = args.nodes;
     let why = if first.port() == 0 {
         Some("uses port 0, but a demo needs consecutive ports; choose a fixed port".to_owned())
     } else if first.ip().is_unspecified() {

@@ -51,9 +51,11 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
         pipes.extend(child.stdin.take());
         ended.spawn(async move { (name, child.id(), child.wait().await) });
     }
-    let (tuning, pages) = (args.tuning.tuning()?, Pages::default());
+    let tuning = args.tuning.tuning()?;
+    let pages = Pages::default();
     let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
-    let (signal, play) = (signals::termination(), play_on(args.scenario, &mut stage));
+    let signal = signals::termination();
+    let play = play_on(args.scenario, &mut stage);
     tokio::pin!(signal, play);
     loop {
         tokio::select! {

@@ -79,7 +79,8 @@ async fn sample(cluster: &DemoCluster) -> anyhow::Result<()> {
 }
 
 async fn counter(cluster: &DemoCluster) -> anyhow::Result<()> {
-    let (clients, count) = (cluster.clients()?, cluster.specs.len());
+    let clients = cluster.clients()?;
+    let count = cluster.specs.len();
     let expected = INCREMENTS * i64::try_from(count)?;
     println!(
         "{count} nodes increment '{COUNTER}' concurrently, {INCREMENTS} times each, without coordination."
@@ -132,7 +133,8 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
     let mut watchers = JoinSet::new();
     for (spec, client) in cluster.specs.iter().zip(&clients) {
         let mut follow = client.watch(SETTINGS, None).await?;
-        let (name, sender) = (spec.name.clone(), sender.clone());
+        let name = spec.name.clone();
+        let sender = sender.clone();
         watchers.spawn(async move {
             while let Ok(Some(next)) = follow.next().await {
                 let WatchItem::Event(event) = next else { continue };
@@ -228,7 +230,8 @@ fn step(cluster: &DemoCluster, what: &str) {
 }
 
 async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), ClientError> {
-    let (name, reason) = (SERVICE.to_owned(), reason.to_owned());
+    let name = SERVICE.to_owned();
+    let reason = reason.to_owned();
     let body = InstanceBody::from(Service { health, reason, ..Service::new(&name) });
     send::<InstanceList>(client, hyper::Method::POST, "services", &body).await.map(drop)
 }

@@ -88,7 +88,8 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
         builder = builder.join(url);
     }
     // Install the signal handlers first, so that a signal during startup is not lost.
-    let (mut ends, mut hangups) = (signals::Terminations::new()?, signals::Hangups::new()?);
+    let mut ends = signals::Terminations::new()?;
+    let mut hangups = signals::Hangups::new()?;
     let consul = bind_consul(&settings).await?;
     let consul_pause = consul.as_ref().map(ConsulServer::pause);
     let (node, dns) = start_with_dns(builder, consul, &settings).await?;

@@ -52,7 +52,8 @@ impl Watched {
             match file::read_again(path) {
                 Ok(keys) if self.keys.as_ref() == Some(&keys) => {}
                 Ok(keys) => {
-                    (self.keys, self.last_error) = (Some(keys.clone()), None);
+                    self.keys = Some(keys.clone());
+                    self.last_error = None;
                     return Ok(keys);
                 }
                 // Report an error only if it differs from the previous one.

@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn output_resumes_on_new_line_after_failed_write() {
-        let (mut full, mut roomy) = ([0; 10], [0; 8]);
+        let mut full = [0; 10];
+        let mut roomy = [0; 8];
         let mut lines = Lines { to: &mut full[..], refused: Arc::default(), is_torn: false };
         for line in ["first\n", "second\n", "third\n"] {
             lines.write_all(line.as_bytes()).expect("write errors are not propagated");

@@ -69,8 +69,11 @@ impl Program {
             Role::Probe { output_bytes_max } => ("", output_bytes_max),
             Role::Action { input } => (input, 0),
         };
-        let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take();
+        let stderr = child.stderr.take();
+        let mut out = Vec::new();
+        let mut err = Vec::new();
         let end = {
             let feed = async {
                 if let Some(mut stdin) = stdin {

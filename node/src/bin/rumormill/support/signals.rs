@@ -85,8 +85,8 @@ mod system {
 
     impl Terminations {
         pub(crate) fn new() -> io::Result<Self> {
-            let (interrupts, terminations) =
-                (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+            let interrupts = signal(SignalKind::interrupt())?;
+            let terminations = signal(SignalKind::terminate())?;
             Ok(Self { interrupts, terminations })
         }
 

@@ -125,7 +125,8 @@ impl Watcher {
             return Err(failure);
         }
         while let Some((key, pause)) = self.queue.pop(Instant::now()) {
-            let (wanted, last) = (self.wanted(&key), self.journal.record(&key).cloned());
+            let wanted = self.wanted(&key);
+            let last = self.journal.record(&key).cloned();
             if wanted != last {
                 let kind = wanted.or(last).expect("records that differ cannot both be `None`").kind;
                 self.journal.note(&key, Some(Record::begun(kind)))?;

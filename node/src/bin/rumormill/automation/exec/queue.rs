@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn key_is_queued_once_at_its_earliest_deadline() {
-        let (mut queue, now) = (Queue::default(), Instant::now());
+        let mut queue = Queue::default();
+        let now = Instant::now();
         for (key, pause) in
             [("failed", 9), ("updated", 9), ("b", 0), ("a", 0), ("b", 0), ("updated", 0), ("a", 9)]
         {

@@ -47,8 +47,8 @@ pub(super) fn parse(json: &RawValue, long: &mut impl FnMut(Long) -> Value) -> Va
 fn convert(text: &str, depth: usize, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
     match text.bytes().next()? {
         b'[' => {
-            let (items, depth): (Vec<&RawValue>, _) =
-                (serde_json::from_str(text).ok()?, depth.checked_sub(1)?);
+            let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
+            let depth = depth.checked_sub(1)?;
             items
                 .into_iter()
                 .map(|item| convert(item.get(), depth, long))
@@ -56,8 +56,8 @@ fn convert(text: &str, depth: usize, long: &mut impl FnMut(Long) -> Value) -> Op
                 .map(Value::from)
         }
         b'{' => {
-            let (fields, depth): (BTreeMap<String, &RawValue>, _) =
-                (serde_json::from_str(text).ok()?, depth.checked_sub(1)?);
+            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
+            let depth = depth.checked_sub(1)?;
             let pairs =
                 fields.into_iter().map(|(name, field)| Some((name, convert(field.get(), depth, long)?)));
             pairs.collect::<Option<Vec<_>>>().map(Value::from_pairs)

@@ -105,7 +105,8 @@ impl Sources {
             prefixes.extend(followed);
             self.follow_keys(cover(&prefixes, WATCHES_MAX));
             if has_cluster && !std::mem::replace(&mut self.follows_cluster, true) {
-                let (target, data) = (self.target.clone(), self.data.clone());
+                let target = self.target.clone();
+                let data = self.data.clone();
                 let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
                 self.followers.spawn(async move { subscription::cluster(&target, store).await });
             }
@@ -133,7 +134,8 @@ impl Sources {
             self.data.lock().mirrors.remove(&prefix);
         }
         for prefix in prefixes {
-            let (target, data) = (self.target.clone(), self.data.clone());
+            let target = self.target.clone();
+            let data = self.data.clone();
             self.watches.entry(prefix.clone()).or_insert_with(|| {
                 self.followers.spawn(async move {
                     let store = |update| {

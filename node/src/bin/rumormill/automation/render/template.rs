@@ -173,7 +173,8 @@ impl Pass {
 }
 
 fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass: &SharedPass) {
-    let (data, pass) = (shared.clone(), shared_pass.clone());
+    let data = shared.clone();
+    let pass = shared_pass.clone();
     let warnings = Warnings::default();
     environment.add_function("key", move |key: &str| {
         if let Err(error) = Key::new(key) {
@@ -184,7 +185,8 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
             None => pass.lock().missing(key),
         }
     });
-    let (data, pass) = (shared.clone(), shared_pass.clone());
+    let data = shared.clone();
+    let pass = shared_pass.clone();
     let warnings = Warnings::default();
     environment.add_function("keys", move |prefix: &str| {
         if let Err(error) = Prefix::new(prefix) {
