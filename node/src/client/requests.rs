@@ -126,11 +126,11 @@ impl Client {
     pub fn at_member(&self, address: &str) -> Result<Self, ClientError> {
         let Self { url, host, port, .. } = Self::of_member(address)?;
         let other = Self { url, host, port, idle: None, ..self.clone() };
-        if other.authorization.is_some() { other.unexposed() } else { Ok(other) }
+        if other.authorization.is_some() { other.require_loopback() } else { Ok(other) }
     }
 
     /// Fails unless the host is a loopback address, because tokens are sent in plaintext.
-    fn unexposed(self) -> Result<Self, ClientError> {
+    fn require_loopback(self) -> Result<Self, ClientError> {
         if is_loopback(&self.host) { Ok(self) } else { Err(ClientError::Exposed { url: self.url }) }
     }
 
@@ -178,7 +178,7 @@ impl Client {
         let mut value: HeaderValue = value.expect("such characters are allowed in headers");
         value.set_sensitive(true);
         self.authorization = Some(value);
-        self.unexposed()
+        self.require_loopback()
     }
 
     /// Returns the node's URL.
@@ -200,7 +200,7 @@ impl Client {
     /// See [`ClientError`].
     #[doc(hidden)]
     pub async fn get_up_to(&self, path: &str, bytes_max: usize) -> Result<Option<Bytes>, ClientError> {
-        let (response, connection) = self.answer(Method::GET, &format!("/api/v1/{path}"), &[], None).await?;
+        let (response, connection) = self.request(Method::GET, &format!("/api/v1/{path}"), &[], None).await?;
         let body = self.body_up_to(response, bytes_max).await?;
         if body.is_some() {
             self.release(connection);
@@ -233,8 +233,8 @@ impl Client {
         body: Option<&impl Serialize>,
     ) -> Result<T, ClientError> {
         let body = body.map(|body| serde_json::to_vec(body).expect("request bodies always encode"));
-        let (response, connection) = self.answer(method, &format!("/api/v1/{path}"), headers, body).await?;
-        let bytes = self.whole(response).await?;
+        let (response, connection) = self.request(method, &format!("/api/v1/{path}"), headers, body).await?;
+        let bytes = self.read_body(response).await?;
         self.release(connection);
         serde_json::from_slice(&bytes).map_err(|error| self.unexpected(format!("invalid response: {error}")))
     }
@@ -244,7 +244,7 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn readiness(&self) -> Result<Result<(), String>, ClientError> {
-        match self.answer(Method::GET, "/readyz", &[], None).await {
+        match self.request(Method::GET, "/readyz", &[], None).await {
             Ok(_) => Ok(Ok(())),
             Err(ClientError::Refused(problem)) if problem.status == StatusCode::SERVICE_UNAVAILABLE => {
                 Ok(Err(problem.detail))
@@ -278,7 +278,7 @@ impl Client {
     }
 
     /// Sends a request, and converts a response without a success status to an error.
-    pub(super) async fn answer(
+    pub(super) async fn request(
         &self,
         method: Method,
         path: &str,
@@ -304,11 +304,11 @@ impl Client {
         let request = request
             .body(Full::new(Bytes::from(body.unwrap_or_default())))
             .map_err(|_| self.unexpected("invalid request path".to_owned()))?;
-        let (response, connection) = self.in_time(self.exchange(request)).await?;
+        let (response, connection) = self.with_timeout(self.exchange(request)).await?;
         if response.status().is_success() {
             return Ok((response, connection));
         }
-        let error = self.failure(response).await;
+        let error = self.read_error(response).await;
         if matches!(error, ClientError::Refused(_)) {
             self.release(connection);
         }
@@ -335,7 +335,8 @@ impl Client {
             request.headers_mut().insert(KEY, offer.clone());
             request.headers_mut().insert(ROLE, HeaderValue::from_static(self.role.as_str()));
         }
-        let response = connection.sender.send_request(request).await.map_err(|error| self.broken(&error))?;
+        let response =
+            connection.sender.send_request(request).await.map_err(|error| self.protocol_error(&error))?;
         Ok((response, connection))
     }
 
@@ -351,20 +352,21 @@ impl Client {
         let stream = resolver::connect(host, self.port).await.map_err(|error| self.unreachable(&error))?;
         // The key proof and the request are small, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true).map_err(|error| self.unreachable(&error))?;
-        let broken = |error: hyper::Error| self.broken(&error);
+        let protocol_error = |error: hyper::Error| self.protocol_error(&error);
         let (stream, introduction) = trust::begin(stream, self.proofs.as_ref()).await.map_err(|error| {
             let no_tls = "does not use TLS, so it has no cluster key or is behind an HTTP proxy; start it with the \
                  cluster's key file, bypass the proxy or make it forward TCP, or connect with --insecure";
             if trust::is_plaintext_peer(&error) { self.untrusted(no_tls) } else { self.unreachable(&error) }
         })?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(protocol_error)?;
         // Connection errors are reported through the response.
         tokio::spawn(async move { connection.await.ok() });
         let offer = introduction.offer();
         if let Some(offer) = &offer {
             let first = Request::get("/healthz").header(header::HOST, self.authority()).header(KEY, offer);
             let first = first.body(Full::default()).expect("a host's name is allowed in a header");
-            let answer = sender.send_request(first).await.map_err(broken)?;
+            let answer = sender.send_request(first).await.map_err(protocol_error)?;
             let no_key = |NoKey| {
                 self.untrusted(
                     "has none of the keys in this client's key file; to connect to a node without a key, \
@@ -374,16 +376,16 @@ impl Client {
             introduction.check(answer.headers()).map_err(no_key)?;
             let body = Limited::new(answer.into_body(), HEALTH_BYTES_MAX).collect().await;
             body.map_err(|error| self.unexpected(format!("failed to read the response ({error})")))?;
-            sender.ready().await.map_err(broken)?;
+            sender.ready().await.map_err(protocol_error)?;
         }
         Ok(Connection { sender, offer })
     }
 
-    async fn failure(&self, response: Response<Incoming>) -> ClientError {
+    async fn read_error(&self, response: Response<Incoming>) -> ClientError {
         let status = response.status();
         let kind = response.headers().get(header::CONTENT_TYPE).cloned();
         let is_problem = kind.is_some_and(|kind| kind == "application/problem+json");
-        let body = match self.whole(response).await {
+        let body = match self.read_body(response).await {
             Ok(body) => body,
             Err(error) => return error,
         };
@@ -396,7 +398,7 @@ impl Client {
         }
     }
 
-    async fn whole(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
+    async fn read_body(&self, response: Response<Incoming>) -> Result<Bytes, ClientError> {
         let body = self.body_up_to(response, ANSWER_BYTES_MAX).await?;
         body.ok_or_else(|| self.unexpected(format!("the response exceeds {ANSWER_BYTES_MAX} bytes")))
     }
@@ -406,7 +408,7 @@ impl Client {
         response: Response<Incoming>,
         bytes_max: usize,
     ) -> Result<Option<Bytes>, ClientError> {
-        self.in_time(async {
+        self.with_timeout(async {
             match Limited::new(response.into_body(), bytes_max).collect().await {
                 Ok(body) => Ok(Some(body.to_bytes())),
                 Err(error) if error.is::<LengthLimitError>() => Ok(None),
@@ -416,7 +418,10 @@ impl Client {
         .await
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
+    async fn with_timeout<T>(
+        &self,
+        work: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
         timeout(ANSWER_TIMEOUT, work).await.unwrap_or_else(|_| {
             let why = format!("no response within {} s", ANSWER_TIMEOUT.as_secs());
             Err(ClientError::Unreachable { url: self.url.clone(), why })
@@ -431,7 +436,7 @@ impl Client {
         ClientError::Unreachable { url: self.url.clone(), why }
     }
 
-    fn broken(&self, error: &hyper::Error) -> ClientError {
+    fn protocol_error(&self, error: &hyper::Error) -> ClientError {
         self.unexpected(format!("HTTP protocol error ({error})"))
     }
 

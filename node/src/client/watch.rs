@@ -44,7 +44,7 @@ impl Client {
     pub async fn follow(&self, path: &str, after: Option<&str>) -> Result<WatchStream, ClientError> {
         let headers = after.map(|id| (HeaderName::from_static("last-event-id"), id));
         let (response, _) =
-            self.answer(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
+            self.request(Method::GET, &format!("/api/v1/{path}"), headers.as_slice(), None).await?;
         let client = self.clone();
         let path = path.to_owned();
         let position = after.map(str::to_owned);
@@ -124,7 +124,7 @@ impl WatchStream {
             while let Some(at) = self.buffer[searched..].iter().position(|byte| *byte == b'\n') {
                 let end = std::mem::take(&mut searched) + at;
                 let line: Vec<u8> = self.buffer.drain(..=end).collect();
-                if let Some(item) = self.line(line.trim_ascii_end())? {
+                if let Some(item) = self.parse_line(line.trim_ascii_end())? {
                     return Ok(Some(item));
                 }
             }
@@ -146,7 +146,7 @@ impl WatchStream {
     }
 
     /// Parses one line. A node's events have a single data line and end with an empty line.
-    fn line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
+    fn parse_line<T: DeserializeOwned>(&mut self, line: &[u8]) -> Result<Option<Option<T>>, ClientError> {
         if let Some(kind) = line.strip_prefix(b"event:") {
             self.fields.is_reset = kind.trim_ascii() == b"reset";
         } else if let Some(id) = line.strip_prefix(b"id:") {

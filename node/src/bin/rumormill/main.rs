@@ -86,7 +86,8 @@ fn run(args: Args) -> anyhow::Result<()> {
     if let Command::Run(run) = args.command {
         return run_node(*run, args.log);
     }
-    let _written = log(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
+    let _flush_guard =
+        start_logging(args.log.log.as_deref(), args.log.log_format.unwrap_or(LogFormat::Text), "warn")?;
     match args.command {
         Command::Demo(demo) if demo.manual => block_on(Threads::One, demo::manual::run(demo)),
         Command::Demo(demo) if demo.processes => block_on(Threads::One, demo::processes::run(demo, args.log)),
@@ -123,7 +124,7 @@ fn run_node(mut args: RunArgs, given: LogArgs) -> anyhow::Result<()> {
     }
     let format =
         if settings.log_format.as_deref() == Some("json") { LogFormat::Json } else { LogFormat::Text };
-    let (log, _written) = log(settings.log.as_deref(), format, "info")?;
+    let (log, _flush_guard) = start_logging(settings.log.as_deref(), format, "info")?;
     block_on(Threads::One, server::run::run(args, settings, log))
 }
 
@@ -135,11 +136,11 @@ fn run_maelstrom(args: MaelstromArgs) -> anyhow::Result<()> {
     Ok(maelstrom::run(tuning, args.workload, input, output)?)
 }
 
-fn log(
+fn start_logging(
     wanted: Option<&str>,
     format: LogFormat,
     default: &str,
-) -> anyhow::Result<(Arc<logs::Log>, logs::Written)> {
+) -> anyhow::Result<(Arc<logs::Log>, logs::FlushGuard)> {
     logs::start(wanted, format, default).map_err(|(named, why)| exit::Exit::usage(format!("{named} {why}")))
 }
 

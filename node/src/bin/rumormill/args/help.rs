@@ -54,7 +54,8 @@ impl GroupedHelp for Command {
 
 fn command_list(program: &Command) -> String {
     let about = |command: &Command| command.get_about().map(ToString::to_string).unwrap_or_default();
-    let mut commands: Vec<_> = program.get_subcommands().map(|it| (it.get_name(), about(it))).collect();
+    let mut commands: Vec<_> =
+        program.get_subcommands().map(|command| (command.get_name(), about(command))).collect();
     commands.push(("help", "Print this message or the help of a command".to_owned()));
     let styles = Styles::default();
     let header = styles.get_header();
@@ -68,7 +69,7 @@ fn command_list(program: &Command) -> String {
         let _ = writeln!(list, "{header}{heading}:{header:#}");
         for (name, about) in group {
             let padding = NAME_WIDTH.saturating_sub(2 + name.len()).max(1);
-            let _ = writeln!(list, "  {literal}{name}{literal:#}{:padding$}{}", "", wrapped(&about));
+            let _ = writeln!(list, "  {literal}{name}{literal:#}{:padding$}{}", "", wrap_description(&about));
         }
         list.push('\n');
     }
@@ -76,7 +77,7 @@ fn command_list(program: &Command) -> String {
 }
 
 /// Wraps a command's description with a hanging indent. Every word is preceded by a space.
-fn wrapped(about: &str) -> String {
+fn wrap_description(about: &str) -> String {
     let mut text = String::new();
     let mut column = NAME_WIDTH;
     for word in about.split_whitespace() {

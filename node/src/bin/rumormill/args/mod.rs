@@ -286,20 +286,20 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "DIR", value_parser = parse::path_flag())]
     pub(crate) data_dir: Option<PathBuf>,
     /// Limit on the total size of keys and values [default: 1073741824]
-    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) store_bytes_max: Option<u64>,
     /// Limit on the store's estimated memory use; 0 disables it [default: derived from the cgroup memory limit, if any]
-    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) store_memory_max: Option<u64>,
     /// Limit on the history of replaced and deleted values; 0 disables it [default: 16777216, and at most a
     /// sixteenth of the cgroup memory limit]
-    #[arg(long, value_name = "BYTES", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) history_bytes_max: Option<u64>,
     /// Time to keep serving after SIGTERM while /readyz reports not ready, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) drain_ms: Option<u64>,
     /// Time limit for leaving the cluster gracefully, in milliseconds [default: 5000]
-    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) leave_timeout_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) pages: PageArgs,
@@ -347,17 +347,17 @@ pub(crate) struct TuningArgs {
     #[arg(long, value_parser = parse::word::<Mode>)]
     pub(crate) mode: Option<Mode>,
     /// Number of members contacted per round [default: 1]
-    #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
+    #[arg(long, value_parser = whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) fanout: Option<u32>,
     /// Number of children per node in the broadcast tree [default: 2]
-    #[arg(long, value_parser = whole::<u32>, allow_negative_numbers = true)]
+    #[arg(long, value_parser = whole_number::<u32>, allow_negative_numbers = true)]
     pub(crate) arity: Option<u32>,
     /// Interval between gossip rounds, in milliseconds [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) interval_ms: Option<u64>,
     /// Time for a member to respond to a direct or indirect probe before it is suspected, in milliseconds
     /// [default: 1000]
-    #[arg(long, value_name = "MS", value_parser = whole::<u64>, allow_negative_numbers = true)]
+    #[arg(long, value_name = "MS", value_parser = whole_number::<u64>, allow_negative_numbers = true)]
     pub(crate) probe_ms: Option<u64>,
     /// Rate limit for sending: unlimited, or JSON such as {"bucket": {"capacity": 256, "refill_per_s": 128,
     /// "reserve": 32}}
@@ -403,7 +403,7 @@ pub(crate) struct SpreadArgs {
     #[arg(long, default_value_t = 2)]
     pub(crate) arity: u32,
     /// Fraction of messages that are lost, from 0 to 1
-    #[arg(long, default_value_t = 0.0, value_parser = share)]
+    #[arg(long, default_value_t = 0.0, value_parser = fraction)]
     pub(crate) loss: f64,
     /// One-way message latency, in milliseconds
     #[arg(long, default_value_t = 10)]
@@ -415,7 +415,7 @@ pub(crate) struct SpreadArgs {
     #[arg(long, default_value_t = 80, requires = "zones")]
     pub(crate) zone_latency_ms: u64,
     /// Range from which the latency of each pair of nodes is drawn, in milliseconds, such as 10..150
-    #[arg(long, value_parser = span)]
+    #[arg(long, value_parser = number_range)]
     pub(crate) distances_ms: Option<(u64, u64)>,
     /// Interval between gossip rounds, in milliseconds
     #[arg(long, default_value_t = 1_000)]
@@ -484,18 +484,18 @@ pub(crate) struct BenchSpreadArgs {
     pub(crate) tuning: TuningArgs,
 }
 
-fn whole<T: FromStr>(text: &str) -> Result<T, String> {
+fn whole_number<T: FromStr>(text: &str) -> Result<T, String> {
     parse::bare(text).parse().map_err(|_| "must be a whole number".to_owned())
 }
 
-fn share(text: &str) -> Result<f64, String> {
+fn fraction(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
-        Ok(share) if (0.0..=1.0).contains(&share) => Ok(share),
+        Ok(fraction) if (0.0..=1.0).contains(&fraction) => Ok(fraction),
         _ => Err("must be a number from 0 to 1".to_owned()),
     }
 }
 
-fn span(text: &str) -> Result<(u64, u64), String> {
+fn number_range(text: &str) -> Result<(u64, u64), String> {
     let ends = text.split_once("..").and_then(|(min, max)| Some((min.parse().ok()?, max.parse().ok()?)));
     ends.ok_or_else(|| "must be two numbers, like 10..150".to_owned())
 }

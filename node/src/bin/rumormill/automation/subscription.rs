@@ -71,7 +71,7 @@ pub(crate) async fn keys(prefix: &str, target: &Target, mut emit: impl FnMut(Upd
             emit(Update::Snapshot(snapshot));
         }
     };
-    let error = events(&path, target, on_event).await;
+    let error = watch_events(&path, target, on_event).await;
     if prefix.is_empty() { error } else { error.context(format!("failed to watch the prefix '{prefix}'")) }
 }
 
@@ -82,7 +82,7 @@ pub(crate) async fn values<T: DeserializeOwned>(
     target: &Target,
     mut emit: impl FnMut(T),
 ) -> anyhow::Error {
-    events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut emit)).await
+    watch_events(&format!("watch/{path}"), target, |value, _| value.map_or((), &mut emit)).await
 }
 
 /// Watches the members and services and passes each view to `emit`. Returns only on an error that retrying cannot
@@ -93,7 +93,10 @@ pub(crate) async fn values<T: DeserializeOwned>(
 pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> anyhow::Error {
     let mut local: Vec<InstanceView> = Vec::new();
     let on_view = |mut view: Catalog| {
-        let Some(node) = view.members.iter().find(|it| it.is_self && it.status.is_active()) else { return };
+        let Some(node) = view.members.iter().find(|member| member.is_self && member.status.is_active())
+        else {
+            return;
+        };
         let previous = std::mem::take(&mut local);
         for instance in view.instances.iter_mut().filter(|instance| instance.node == node.id) {
             if instance.reason == NOT_CHECKED
@@ -109,7 +112,7 @@ pub(crate) async fn cluster(target: &Target, mut emit: impl FnMut(Catalog)) -> a
     values("cluster", target, on_view).await
 }
 
-async fn events<T: DeserializeOwned>(
+async fn watch_events<T: DeserializeOwned>(
     path: &str,
     target: &Target,
     mut emit: impl FnMut(Option<T>, &WatchStream),
@@ -135,7 +138,9 @@ async fn events<T: DeserializeOwned>(
             }
             Ok(Err(not_ready)) => not_ready,
             Err(error @ ClientError::Untrusted { .. }) if !was_connected => return explain(error),
-            Err(error) if error.status().is_some_and(|it| it.is_client_error()) => return explain(error),
+            Err(error) if error.status().is_some_and(|status| status.is_client_error()) => {
+                return explain(error);
+            }
             Err(error) => error.to_string(),
         };
         log_outage(&why);

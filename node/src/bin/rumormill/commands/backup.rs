@@ -13,7 +13,7 @@ use crate::support::input;
 use crate::support::output::print;
 use crate::support::terminal::Progress;
 use anyhow::{bail, ensure};
-use file::{Line, elements, parsed, sum};
+use file::{Line, elements, parse_backup, sum};
 use futures_util::{StreamExt, stream};
 use hyper::{StatusCode, header};
 use rumormill_api::exact::{Json, SetBody, SetChange};
@@ -51,7 +51,7 @@ struct EntryView {
 
 /// The outcome of restoring one key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Restored {
+enum RestoreOutcome {
     Written,
     /// The key had a different value, which was overwritten.
     Replaced,
@@ -125,14 +125,14 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
         skipped = export.unsupported.len();
         export.lines
     } else {
-        parsed(&text).map_err(invalid)?
+        parse_backup(&text).map_err(invalid)?
     };
     drop(text);
     let client = client(target)?;
     let all = lines.len();
     let progress = Progress::start("restoring", Some(all));
     wait_for_sync(&client, "restore", *force).await?;
-    let existing = if all < LISTED_MIN { None } else { Some(existing(&client).await?) };
+    let existing = if all < LISTED_MIN { None } else { Some(existing_entries(&client).await?) };
     let client = client.reusing_connections();
     let restorer = &Restorer { client, existing, overwrite: *overwrite, dry_run: *dry_run };
     let restore_all = |lines: Vec<Line>| {
@@ -150,10 +150,10 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
     while let Some((restored, key)) = done.next().await {
         progress.advance(1);
         match restored {
-            Ok(Restored::Written) => written += 1,
-            Ok(Restored::Replaced) => replaced += 1,
-            Ok(Restored::Kept) => kept += 1,
-            Ok(Restored::Expired) => ended += 1,
+            Ok(RestoreOutcome::Written) => written += 1,
+            Ok(RestoreOutcome::Replaced) => replaced += 1,
+            Ok(RestoreOutcome::Kept) => kept += 1,
+            Ok(RestoreOutcome::Expired) => ended += 1,
             Err(error) => {
                 // Authorisation, readiness and connection errors would affect every remaining key.
                 let ends = match error.downcast_ref() {
@@ -208,7 +208,7 @@ pub(crate) async fn restore(args: &RestoreArgs) -> anyhow::Result<()> {
 }
 
 /// Returns all entries of the node, by key.
-async fn existing(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
+async fn existing_entries(client: &Client) -> anyhow::Result<HashMap<String, EntryView>> {
     let mut all = HashMap::new();
     list(client, "", |keys: Vec<EntryView>| {
         // If concurrent writes gave a key two kinds, reads return the first.
@@ -231,11 +231,11 @@ struct Restorer {
 }
 
 impl Restorer {
-    async fn restore(&self, line: &Line) -> anyhow::Result<Restored> {
+    async fn restore(&self, line: &Line) -> anyhow::Result<RestoreOutcome> {
         let mut tries = 0;
         loop {
             tries += 1;
-            match self.try_to(line, tries == 1).await {
+            match self.try_restore(line, tries == 1).await {
                 // Another client has changed the key since it was read.
                 Err(error) if has_changed(&error) && tries < TRIES => {}
                 done => return done,
@@ -243,15 +243,15 @@ impl Restorer {
         }
     }
 
-    async fn try_to(&self, line: &Line, is_first: bool) -> anyhow::Result<Restored> {
+    async fn try_restore(&self, line: &Line, is_first: bool) -> anyhow::Result<RestoreOutcome> {
         let Line { key, kind, value, expires_us, binary } = line;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let left = expires_us.map(|at| u128::from(at).saturating_sub(now) / 1_000);
         if left == Some(0) {
-            return Ok(Restored::Expired);
+            return Ok(RestoreOutcome::Expired);
         }
         let name = key_path(key);
-        let there = match &self.existing {
+        let current = match &self.existing {
             Some(existing) if is_first => existing.get(key).cloned(),
             _ => match self.client.get::<EntryView>(&format!("keys/{name}")).await {
                 Ok(entry) => Some(entry),
@@ -260,14 +260,14 @@ impl Restorer {
             },
         };
         if let Some(token) = line.revoked_token() {
-            if there.is_none() && !self.dry_run {
+            if current.is_none() && !self.dry_run {
                 let body = RevokeBody { token: token.to_string() };
                 self.client.send::<Value>(Method::POST, "revocations", Some(&body)).await?;
             }
-            return Ok(if there.is_none() { Restored::Written } else { Restored::Kept });
+            return Ok(if current.is_none() { RestoreOutcome::Written } else { RestoreOutcome::Kept });
         }
-        let is_same_kind = there.as_ref().is_some_and(|entry| entry.kind == *kind);
-        let existing = there.as_ref().filter(|_| is_same_kind).map(|entry| &entry.value);
+        let is_same_kind = current.as_ref().is_some_and(|entry| entry.kind == *kind);
+        let existing = current.as_ref().filter(|entry| entry.kind == *kind).map(|entry| &entry.value);
         let mut missing = Vec::new();
         let mut surplus = Vec::new();
         if *kind == Kind::Set {
@@ -276,16 +276,18 @@ impl Restorer {
             missing = difference(&wanted, &present);
             surplus = difference(&present, &wanted);
         }
-        let restored = match &there {
-            None => Restored::Written,
-            Some(entry) if existing == Some(value) && entry.binary == *binary => return Ok(Restored::Kept),
+        let restored = match &current {
+            None => RestoreOutcome::Written,
+            Some(entry) if existing == Some(value) && entry.binary == *binary => {
+                return Ok(RestoreOutcome::Kept);
+            }
             // Missing set elements are always added. Surplus ones are removed only with `--overwrite`.
             Some(_) if is_same_kind && *kind == Kind::Set && !self.overwrite => match missing.is_empty() {
-                true => return Ok(Restored::Kept),
-                false => Restored::Written,
+                true => return Ok(RestoreOutcome::Kept),
+                false => RestoreOutcome::Written,
             },
-            Some(_) if self.overwrite => Restored::Replaced,
-            Some(_) if is_same_kind => return Ok(Restored::Kept),
+            Some(_) if self.overwrite => RestoreOutcome::Replaced,
+            Some(_) if is_same_kind => return Ok(RestoreOutcome::Kept),
             Some(entry) => {
                 bail!(
                     "the key is a {} in the cluster and a {kind} in the backup; use --overwrite to replace it",
@@ -296,11 +298,11 @@ impl Restorer {
         if self.dry_run {
             return Ok(restored);
         }
-        let mut condition = match &there {
+        let mut condition = match &current {
             Some(entry) => (header::IF_MATCH, format!("\"{}\"", entry.version)),
             None => (header::IF_NONE_MATCH, "*".to_owned()),
         };
-        if there.is_some() && !is_same_kind {
+        if current.is_some() && !is_same_kind {
             let is_still = [(condition.0, condition.1.as_str())];
             self.client
                 .send_with::<Value>(Method::DELETE, &format!("keys/{name}"), &is_still, None::<&()>)

@@ -4,13 +4,13 @@
 mod delete;
 mod incidents;
 
-use super::connect::{Method, client, explain, plain, preview, print_json};
+use super::connect::{Method, client, explain, plain_text, preview, print_json};
 use super::{backup, keyring, owners, service};
 use crate::args::{ClientCommand, Target, WatchArgs};
 use crate::automation::{exec, render, subscription};
 use crate::support::exit::Exit;
 use crate::support::input;
-use crate::support::output::{print, print_bytes, table, unread};
+use crate::support::output::{print, print_bytes, stdout_closed, table};
 use anyhow::{Context, anyhow};
 use futures_util::{StreamExt, stream};
 use rumormill_api::exact::{EntryView, Json, SetBody, WatchEvent};
@@ -70,7 +70,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Watch(args) if !args.exec.is_empty() => exec::run(&args).await,
         ClientCommand::Watch(args) => tokio::select! {
             ended = watch(&args.prefix, &args.target) => ended,
-            () = unread() => Ok(()),
+            () = stdout_closed() => Ok(()),
         },
         ClientCommand::Render(args) => render::run(&args).await,
         ClientCommand::Service(command) => service::run(command).await,
@@ -89,7 +89,7 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
 
 async fn status(target: &Target) -> anyhow::Result<()> {
     #[derive(Serialize)]
-    struct Whole {
+    struct StatusWithDns {
         #[serde(flatten)]
         status: ExtendedStatus,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -100,19 +100,19 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     // Older nodes and nodes without a DNS server do not have this route.
     let dns: Option<DnsView> = client.get("dns").await.ok();
     if target.json {
-        return print_json(&Whole { status, dns });
+        return print_json(&StatusWithDns { status, dns });
     }
     let ExtendedStatus { base: status, extension, .. } = status;
     let members: Vec<String> =
         status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
     let store = &status.store;
-    let done = &status.totals;
+    let totals = &status.totals;
     let (entries, capacity) = match &extension.scope {
         Some(scope) => (
             "unknown number of".to_owned(),
             format!("not reported to a token that is limited to '{}'", scope.join("', '")),
         ),
-        None => (store.keys.to_string(), capacity(store, extension.capacity.as_ref())),
+        None => (store.keys.to_string(), describe_capacity(store, extension.capacity.as_ref())),
     };
     let rows = [
         ("node", status.node.to_string()),
@@ -122,26 +122,29 @@ async fn status(target: &Target) -> anyhow::Result<()> {
         ("members", members.join(", ")),
         ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
         ("capacity", capacity),
-        ("sync", extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), sync)),
-        ("repair", repair(store)),
-        ("disk", disk(status.disk.as_ref())),
-        ("sent", format!("{} messages, {} bytes", done.sent_messages, done.sent_bytes)),
-        ("received", format!("{} messages, {} bytes", done.received_messages, done.received_bytes)),
-        ("limiter", limiter(done.tokens, done.throttled)),
-        ("links", done.links.to_string()),
-        ("strategy", strategy(&status)),
-        ("access", access(status.protection).to_owned()),
-        ("tls", tls(&status)),
-        ("uptime", seconds(status.uptime_ms)),
+        (
+            "sync",
+            extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
+        ),
+        ("repair", describe_repair(store)),
+        ("disk", describe_disk(status.disk.as_ref())),
+        ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
+        ("received", format!("{} messages, {} bytes", totals.received_messages, totals.received_bytes)),
+        ("limiter", describe_limiter(totals.tokens, totals.throttled)),
+        ("links", totals.links.to_string()),
+        ("strategy", describe_strategy(&status)),
+        ("access", describe_access(status.protection).to_owned()),
+        ("tls", describe_tls(&status)),
+        ("uptime", format_seconds(status.uptime_ms)),
         ("process", format!("{}, rumormill {}", status.pid, status.version)),
     ];
-    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", names(dns))));
+    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let incidents = incidents::summary(&client, &status).await;
     let rows = rows.chain(incidents.into_iter().map(|line| ("incident", line)));
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
-fn names(DnsView { listen, left_out }: DnsView) -> String {
+fn describe_dns(DnsView { listen, left_out }: DnsView) -> String {
     if left_out.is_empty() {
         listen
     } else {
@@ -149,7 +152,7 @@ fn names(DnsView { listen, left_out }: DnsView) -> String {
     }
 }
 
-fn capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
+fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
     let Some(CapacityView { level, used_percent, bytes_max, memory, memory_max, .. }) = capacity else {
         return "not reported by this version".to_owned();
     };
@@ -167,7 +170,7 @@ fn capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
     format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
 }
 
-fn disk(disk: Option<&DiskView>) -> String {
+fn describe_disk(disk: Option<&DiskView>) -> String {
     match disk {
         None => "none; data is kept in memory only".to_owned(),
         Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
@@ -175,7 +178,7 @@ fn disk(disk: Option<&DiskView>) -> String {
     }
 }
 
-fn sync(sync: &SyncView) -> String {
+fn describe_sync(sync: &SyncView) -> String {
     match sync.state {
         SyncState::Incomplete => format!(
             "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
@@ -190,21 +193,21 @@ async fn accept_loss(target: &Target) -> anyhow::Result<()> {
     if target.json { print_json(&sync) } else { print(&format!("the node is {sync}\n")) }
 }
 
-fn repair(store: &StoreView) -> String {
+fn describe_repair(store: &StoreView) -> String {
     match &store.repair {
         Some(repair) => format!("{} of {} entries, from {}", repair.keys, repair.of, repair.from),
         None => "none in progress".to_owned(),
     }
 }
 
-fn limiter(tokens: Option<u32>, throttled: u64) -> String {
+fn describe_limiter(tokens: Option<u32>, throttled: u64) -> String {
     match tokens {
         Some(tokens) => format!("{tokens} tokens left, {throttled} sends deferred"),
         None => "none".to_owned(),
     }
 }
 
-fn access(protection: Protection) -> &'static str {
+fn describe_access(protection: Protection) -> &'static str {
     match protection {
         Protection::Key => "requires the cluster key or a token",
         Protection::Loopback => "this machine only; no cluster key",
@@ -215,11 +218,11 @@ fn access(protection: Protection) -> &'static str {
 }
 
 /// Describes the node's TLS certificate, with a warning if it expires soon.
-fn tls(status: &StatusView) -> String {
+fn describe_tls(status: &StatusView) -> String {
     const DAY_US: u64 = 24 * 3_600 * 1_000_000;
     let Some(expires_us) = status.certificate_expires_us else {
-        let is_spoken = status.protection == Protection::Key;
-        return if is_spoken { "self-signed certificate" } else { "none" }.to_owned();
+        let uses_tls = status.protection == Protection::Key;
+        return if uses_tls { "self-signed certificate" } else { "none" }.to_owned();
     };
     let left_us = expires_us.saturating_sub(status.at_us);
     match left_us / DAY_US {
@@ -231,7 +234,7 @@ fn tls(status: &StatusView) -> String {
     }
 }
 
-fn strategy(status: &StatusView) -> String {
+fn describe_strategy(status: &StatusView) -> String {
     let tuning = &status.tuning;
     format!(
         "{}, fanout {}, arity {}, one round every {}",
@@ -260,7 +263,7 @@ async fn members(target: &Target) -> anyhow::Result<()> {
         .map(|member| {
             let note = match (member.is_self, member.linked, member.unanswered_ms) {
                 (true, ..) => Some("the asked node".to_owned()),
-                (_, _, Some(ms)) => Some(format!("owes an answer for {}", seconds(ms))),
+                (_, _, Some(ms)) => Some(format!("owes an answer for {}", format_seconds(ms))),
                 (_, true, None) => Some("linked".to_owned()),
                 _ => None,
             };
@@ -272,7 +275,7 @@ async fn members(target: &Target) -> anyhow::Result<()> {
                 .map(|(name, value)| format!("{name}={value}"));
             let note = note.into_iter().chain(tags).collect::<Vec<_>>().join(", ");
             let address = describe_address(member);
-            [member.id.to_string(), member.status.to_string(), address, started(member.generation), note]
+            [member.id.to_string(), member.status.to_string(), address, format_age(member.generation), note]
         })
         .collect();
     print(&table(["NODE", "STATUS", "ADDRESS", "STARTED", "NOTE"], &rows))
@@ -319,7 +322,7 @@ async fn get(key: &str, no_newline: bool, raw: bool, target: &Target) -> anyhow:
             "note: the value is binary and is shown as a list of bytes; use --raw to get the bytes themselves"
         );
     }
-    print(&format!("{}{}", plain(&entry.value), if no_newline || raw { "" } else { "\n" }))
+    print(&format!("{}{}", plain_text(&entry.value), if no_newline || raw { "" } else { "\n" }))
 }
 
 async fn set(
@@ -349,7 +352,7 @@ async fn set(
     if target.json {
         print_json(&entry)
     } else {
-        print(&format!("{} = {}\n", entry.key, plain(&entry.value)))
+        print(&format!("{} = {}\n", entry.key, plain_text(&entry.value)))
     }
 }
 
@@ -417,8 +420,11 @@ fn format_change(json: &Json) -> anyhow::Result<String> {
     let from = change.from.as_ref().map_or_else(|| "written here".to_owned(), |from| format!("from {from}"));
     // Counters and sets that existed before the watch began have no timestamp.
     let is_known = change.at_us > 0;
-    let (time, from) =
-        if is_known { (clock(change.at_us), from) } else { ("  was there  ".to_owned(), String::new()) };
+    let (time, from) = if is_known {
+        (format_time_of_day(change.at_us), from)
+    } else {
+        ("  was there  ".to_owned(), String::new())
+    };
     let key = &change.key;
     let kind = if change.kind == Kind::Register { String::new() } else { format!(" ({})", change.kind) };
     Ok(match &change.entry {
@@ -439,19 +445,19 @@ async fn forget(node: &str, target: &Target) -> anyhow::Result<()> {
 /// Collects diagnostics from all members. The result has an error in place of each member that did not
 /// respond.
 async fn report(target: &Target) -> anyhow::Result<()> {
-    let asked = client(target)?;
-    let list: MemberList = asked.get("members").await.map_err(explain)?;
+    let local = client(target)?;
+    let list: MemberList = local.get("members").await.map_err(explain)?;
     let query = async |member: &MemberView| {
-        let said = match &member.address {
-            _ if member.is_self => diagnostics(&asked).await,
-            Some(address) => match asked.at_member(address) {
+        let response = match &member.address {
+            _ if member.is_self => diagnostics(&local).await,
+            Some(address) => match local.at_member(address) {
                 Ok(client) => diagnostics(&client.meant_for(&member.id)).await,
                 Err(error) => Err(error),
             },
             None => Ok(json!({ "error": "it cannot be dialled" })),
         };
-        let said = said.unwrap_or_else(|error| json!({ "error": error.to_string() }));
-        json!({ "node": member.id, "status_here": member.status, "said": said })
+        let response = response.unwrap_or_else(|error| json!({ "error": error.to_string() }));
+        json!({ "node": member.id, "status_here": member.status, "said": response })
     };
     let nodes: Vec<Value> =
         stream::iter(&list.members).map(query).buffered(REPORT_CONCURRENCY).collect().await;
@@ -459,11 +465,11 @@ async fn report(target: &Target) -> anyhow::Result<()> {
 }
 
 async fn diagnostics(node: &Client) -> Result<Value, ClientError> {
-    let mut said = serde_json::Map::new();
+    let mut response = serde_json::Map::new();
     for part in ["status", "members", "services", "config", "minutes", "trace"] {
-        said.insert(part.to_owned(), node.get(part).await?);
+        response.insert(part.to_owned(), node.get(part).await?);
     }
-    Ok(said.into())
+    Ok(response.into())
 }
 
 async fn leave(target: &Target) -> anyhow::Result<()> {
@@ -507,12 +513,12 @@ async fn revoke(token: String, target: &Target) -> anyhow::Result<()> {
     print(&format!("the token {} is revoked\n", revoked.token))
 }
 
-fn seconds(ms: u64) -> String {
+fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
 }
 
 /// Formats the time since a node started. The generation of a native node is its start time in milliseconds.
-fn started(generation: Generation) -> String {
+fn format_age(generation: Generation) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let ago = u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(generation.0) / 1_000;
     match ago {
@@ -524,7 +530,7 @@ fn started(generation: Generation) -> String {
 }
 
 /// Formats a Unix time in microseconds as the time of day in UTC.
-fn clock(us: u64) -> String {
+fn format_time_of_day(us: u64) -> String {
     let ms = us / 1_000 % 1_000;
     let day = us / 1_000_000 % 86_400;
     format!("{:02}:{:02}:{:02}.{ms:03}Z", day / 3_600, day / 60 % 60, day % 60)

@@ -69,7 +69,7 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
 
 /// Returns the token's scope if it hides some of the keys with the prefix.
 pub(crate) fn narrowing_scope<'a>(status: &'a ExtendedStatus, prefix: &str) -> Option<&'a [String]> {
-    status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|it| prefix.starts_with(it)))
+    status.extension.scope.as_deref().filter(|scope| !scope.iter().any(|allowed| prefix.starts_with(allowed)))
 }
 
 /// Waits briefly until the node has a complete store, and returns its status.
@@ -163,6 +163,6 @@ pub(crate) fn count(number: u64, noun: &str) -> String {
 }
 
 /// Formats a value for display: a string without quotes, and any other value as JSON.
-pub(crate) fn plain(value: &Json) -> String {
+pub(crate) fn plain_text(value: &Json) -> String {
     serde_json::from_str::<String>(value.0.get()).unwrap_or_else(|_| value.0.get().to_owned())
 }

@@ -24,7 +24,8 @@ pub(crate) async fn history(args: HistoryArgs) -> anyhow::Result<()> {
 
 async fn versions(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Result<()> {
     let path = format!("history/keys/{}", key_path(key));
-    let history: KeyHistory = client.get(&format!("{path}?limit={}", args.limit)).await.map_err(failed)?;
+    let history: KeyHistory =
+        client.get(&format!("{path}?limit={}", args.limit)).await.map_err(explain_history_error)?;
     ensure!(history.enabled, HistoryError::Disabled);
     if history.versions.is_empty() {
         let hint = if history.purged {
@@ -58,7 +59,7 @@ async fn changes(client: &Client, args: &HistoryArgs) -> anyhow::Result<()> {
     if let Some(before) = args.before {
         path += &format!("&before_us={}", resolve(client, before).await?);
     }
-    let list: ChangeList = client.get(&path).await.map_err(failed)?;
+    let list: ChangeList = client.get(&path).await.map_err(explain_history_error)?;
     ensure!(list.enabled, HistoryError::Disabled);
     if args.target.json {
         return print_json(&list);
@@ -80,7 +81,8 @@ async fn purge_key(client: &Client, key: &str, args: &HistoryArgs) -> anyhow::Re
         confirm(&format!("permanently remove the earlier versions of '{key}' from all nodes"))?;
     }
     let path = format!("history/keys/{}", key_path(key));
-    let purge: PurgeView = client.send(Method::DELETE, &path, None::<&()>).await.map_err(failed)?;
+    let purge: PurgeView =
+        client.send(Method::DELETE, &path, None::<&()>).await.map_err(explain_history_error)?;
     if purge.has_value {
         eprintln!(
             "note: a purge keeps the current value of '{key}'; if it is the secret, delete or replace it"
@@ -110,7 +112,7 @@ async fn purge_prefix(client: &Client, args: &HistoryArgs) -> anyhow::Result<()>
         Err(ClientError::Refused(problem)) if problem.status == 405 => {
             bail!("this node runs 0.2.0, which cannot purge a prefix; purge each key instead")
         }
-        result => result.map_err(failed)?,
+        result => result.map_err(explain_history_error)?,
     };
     if purge.values > 0 {
         let values = count(purge.values, "current value");
@@ -155,7 +157,7 @@ pub(super) async fn resolve(client: &Client, time: Time) -> anyhow::Result<u64> 
     })
 }
 
-pub(super) fn failed(error: ClientError) -> anyhow::Error {
+pub(super) fn explain_history_error(error: ClientError) -> anyhow::Error {
     match &error {
         ClientError::Refused(problem) if problem.status == 404 && !has_type(&error, "no-such-version") => {
             anyhow!("this node has no history, because it runs a release before 0.2.0; use another node")

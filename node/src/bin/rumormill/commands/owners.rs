@@ -4,7 +4,7 @@
 use super::connect::{client, explain};
 use crate::args::OwnersArgs;
 use crate::automation::subscription;
-use crate::support::output::unread;
+use crate::support::output::stdout_closed;
 use rumormill_api::OwnerList;
 use rumormill_core::NodeId;
 use rumormill_node::client::key_path;
@@ -33,6 +33,6 @@ pub(crate) async fn run(args: &OwnersArgs) -> anyhow::Result<()> {
     }
     tokio::select! {
         error = subscription::values(&path, &args.target, show) => Err(error),
-        () = unread() => Ok(()),
+        () = stdout_closed() => Ok(()),
     }
 }

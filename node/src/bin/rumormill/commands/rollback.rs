@@ -1,7 +1,7 @@
 //! `rumormill rollback`.
 
 use super::connect::{Method, client, count, explain, preview, print_json};
-use super::history::{failed, has_type, is_prefix, resolve};
+use super::history::{explain_history_error, has_type, is_prefix, resolve};
 use crate::args::{RollbackArgs, Time};
 use crate::support::exit::Exit;
 use crate::support::output::{print, table};
@@ -50,7 +50,7 @@ async fn rollback_key(client: &Client, key: &str, args: &RollbackArgs) -> anyhow
                  --to TIME"
             )));
         }
-        Err(error) => return Err(failed(error)),
+        Err(error) => return Err(explain_history_error(error)),
     };
     print_plan(&done, args)?;
     Ok(done)
@@ -72,7 +72,7 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
     }
     let planned = send_prefix_rollback(client, &request).await?;
     print_plan(&planned, args)?;
-    if let Some(reason) = isolation(&status, request.to_us) {
+    if let Some(reason) = isolation_warning(&status, request.to_us) {
         eprintln!(
             "warning: {reason}, so the rollback may be based on outdated values; prefer a connected node"
         );
@@ -98,7 +98,7 @@ async fn rollback_prefix(client: &Client, args: &RollbackArgs) -> anyhow::Result
 }
 
 /// Returns the reason that the node may be missing writes from before `to_us` without knowing it.
-fn isolation(status: &StatusView, to_us: u64) -> Option<String> {
+fn isolation_warning(status: &StatusView, to_us: u64) -> Option<String> {
     let members = |status_of| u64::from(status.members.get(&status_of).copied().unwrap_or(0));
     let unreachable = members(Status::Suspect) + members(Status::Down);
     let has_restarted = to_us < status.at_us.saturating_sub(status.uptime_ms * 1_000);
@@ -124,13 +124,13 @@ async fn send_prefix_rollback(client: &Client, request: &PrefixRollback) -> anyh
             Err(anyhow!(
                 "{}; if `rumormill history{filter}` lists older versions, run \
                  `rumormill rollback KEY` for each key",
-                failed(error)
+                explain_history_error(error)
             ))
         }
         Err(ClientError::Refused(problem)) if problem.detail.contains("unknown field `force`") => {
             Err(anyhow!("this node runs 0.2.0, which has no --force; use an upgraded node"))
         }
-        result => result.map_err(failed),
+        result => result.map_err(explain_history_error),
     }
 }
 
@@ -145,7 +145,7 @@ fn print_plan(plan: &RollbackView, args: &RollbackArgs) -> anyhow::Result<()> {
     let skipped = plan
         .skipped
         .iter()
-        .map(|it| [it.key.clone(), format!("cannot restore ({})", it.reason), String::new()]);
+        .map(|skipped| [skipped.key.clone(), format!("cannot restore ({})", skipped.reason), String::new()]);
     let rows: Vec<_> = plan.changes.iter().map(change).chain(skipped).collect();
     if rows.is_empty() || args.target.json {
         Ok(())

@@ -42,7 +42,7 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
                 response
                     .iter()
                     .flat_map(|list| &list.instances)
-                    .any(|it| it.node == old.node && it.id == old.id)
+                    .any(|instance| instance.node == old.node && instance.id == old.id)
             };
             let removed = before.into_iter().find(|old| old.id == id && !remains(old));
             (response, Some(removed.map_or(id, |removed| removed.name)), target)

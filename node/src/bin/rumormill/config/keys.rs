@@ -69,7 +69,7 @@ pub(crate) enum Allowed {
 }
 
 /// Returns all keys.
-pub(crate) fn known() -> Vec<Key> {
+pub(crate) fn all_keys() -> Vec<Key> {
     let node = |name: &str, allowed, default| Key { name: name.to_owned(), allowed, default, field: None };
     let mut keys = vec![
         node("name", Allowed::Text, None),
@@ -124,11 +124,13 @@ pub(crate) fn known() -> Vec<Key> {
         node("leave_timeout_ms", Allowed::Millis { min: 0, max: MS_MAX }, Some(LEAVE_TIMEOUT_MS.into())),
     ];
     let defaults = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
-    keys.extend(defaults.as_object().into_iter().flatten().map(|(field, default)| tuned(field, default)));
+    keys.extend(
+        defaults.as_object().into_iter().flatten().map(|(field, default)| tuning_key(field, default)),
+    );
     keys
 }
 
-fn tuned(field: &str, default: &Value) -> Key {
+fn tuning_key(field: &str, default: &Value) -> Key {
     let (name, allowed, default) = match (field.strip_suffix("_us"), default) {
         (Some(span), Value::Number(us)) => {
             let (min, max) = match span {
@@ -184,7 +186,7 @@ impl Allowed {
             (Self::Millis { .. }, value) => value.as_u64().map(|ms| ms.saturating_mul(1_000)).into(),
             // Flags and environment variables give the limiter as a JSON string.
             (Self::Field(_), Value::String(text)) => match serde_json::from_str(text) {
-                Ok(value @ Value::Object(_)) => with_numbers(value),
+                Ok(value @ Value::Object(_)) => normalize_numbers(value),
                 _ => value.clone(),
             },
             _ => value.clone(),
@@ -200,12 +202,12 @@ impl Allowed {
             Self::Services => serde_json::from_str(parse::bare(text)).unwrap_or_else(|_| text.into()),
             // Quotes are removed later, and only if no file has this exact name.
             Self::Path => text.into(),
-            _ => self.understood(parse::bare(text).into()),
+            _ => self.normalize(parse::bare(text).into()),
         }
     }
 
     /// Normalises a value. Templates often quote numbers and booleans, and keywords are not case-sensitive.
-    pub(crate) fn understood(&self, value: Value) -> Value {
+    pub(crate) fn normalize(&self, value: Value) -> Value {
         let read = match (self, &value) {
             (Self::Bool, Value::String(text)) => parse::switch(text).ok().map(Value::from),
             (Self::Bool, Value::Number(number)) => parse::switch(&number.to_string()).ok().map(Value::from),
@@ -247,18 +249,18 @@ impl std::fmt::Display for Allowed {
 }
 
 /// Normalises the numbers in a nested value, which can be spelt like those of top-level keys.
-fn with_numbers(value: Value) -> Value {
+fn normalize_numbers(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
-            fields.into_iter().map(|(name, field)| (name, with_numbers(field))).collect()
+            fields.into_iter().map(|(name, field)| (name, normalize_numbers(field))).collect()
         }
-        value => Allowed::Number { min: 0, max: u64::MAX }.understood(value),
+        value => Allowed::Number { min: 0, max: u64::MAX }.normalize(value),
     }
 }
 
 /// Returns the error message for an unknown key.
-pub(crate) fn unknown(name: &str) -> String {
-    let names: Vec<String> = known().into_iter().map(|key| key.name).collect();
+pub(crate) fn unknown_key_message(name: &str) -> String {
+    let names: Vec<String> = all_keys().into_iter().map(|key| key.name).collect();
     let near = suggest(name, names.iter().map(String::as_str))
         .map_or_else(String::new, |near| format!(" (did you mean '{near}'?)"));
     format!("unknown key '{name}'{near}; valid keys are {}", names.join(", "))

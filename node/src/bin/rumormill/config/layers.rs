@@ -1,7 +1,7 @@
 //! The sources of the configuration: a file, `RUMORMILL_*` environment variables, and flags. Each layer
 //! records the origin of its values. Validation happens after the layers are merged.
 
-use super::keys::{self, Allowed, Key, known};
+use super::keys::{self, Allowed, Key, all_keys};
 use super::{Invalid, Paths};
 use crate::args::{LogFormat, RunArgs};
 use crate::automation::exec;
@@ -33,7 +33,7 @@ impl Source for Layer {
 
 impl Layer {
     fn put(&mut self, key: &str, origin: &str, value: serde_json::Value) {
-        self.0.insert(key.to_owned(), of_json(&origin.to_owned(), &value));
+        self.0.insert(key.to_owned(), from_json(&origin.to_owned(), &value));
     }
 }
 
@@ -43,17 +43,17 @@ pub(crate) fn file(path: &Path) -> Result<Layer, Invalid> {
     let text = input::read(path).map_err(|why| Invalid::new(&origin, why))?;
     let form = form(path, &text);
     let mut fields = match form {
-        Form::Toml => FileFormat::Toml
+        FileSyntax::Toml => FileFormat::Toml
             .parse(Some(&origin), &text)
             .map_err(|error| Invalid::new(&origin, error.to_string()))?,
-        form => match parsed(&form, &origin, &text)? {
+        form => match parse_file(&form, &origin, &text)? {
             serde_json::Value::Null => Map::new(),
             serde_json::Value::Object(fields) => {
-                fields.iter().map(|(name, value)| (name.clone(), of_json(&origin, value))).collect()
+                fields.iter().map(|(name, value)| (name.clone(), from_json(&origin, value))).collect()
             }
             list @ serde_json::Value::Array(_) => {
                 let urls = urls(&list).map_err(|why| Invalid::new(&origin, why))?;
-                [("join".to_owned(), of_json(&origin, &urls.into()))].into()
+                [("join".to_owned(), from_json(&origin, &urls.into()))].into()
             }
             _ => {
                 return Err(Invalid::new(
@@ -77,8 +77,8 @@ pub(crate) fn nodes(path: &Path, origin: &str) -> Result<Vec<String>, Invalid> {
     let at = path.display().to_string();
     let text = input::read(path).map_err(|why| Invalid::new(origin, format!("'join_file': {at}: {why}")))?;
     let list = match form(path, &text) {
-        Form::Toml => return Err(Invalid::new(at, "a list of nodes must be JSON or YAML")),
-        form => parsed(&form, &at, &text)?,
+        FileSyntax::Toml => return Err(Invalid::new(at, "a list of nodes must be JSON or YAML")),
+        form => parse_file(&form, &at, &text)?,
     };
     let urls = urls(&list).map_err(|why| Invalid::new(&at, why))?;
     for url in &urls {
@@ -106,7 +106,7 @@ pub(crate) fn environment(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     paths: &mut Paths,
 ) -> Result<Layer, Invalid> {
-    let keys = known();
+    let keys = all_keys();
     let mut layer = Layer::default();
     let mut variables: Vec<_> = variables.into_iter().collect();
     // A command run by `watch --exec` may start a node. In any other case, `RUMORMILL_KEY` is an error.
@@ -116,7 +116,7 @@ pub(crate) fn environment(
     for (variable, given) in variables {
         let Some(variable) = variable.to_str().map(str::to_owned) else { continue };
         let Some(name) = variable.strip_prefix(PREFIX) else { continue };
-        let text = shown(&given, paths);
+        let text = path_to_text(&given, paths);
         if text.is_empty() || ELSEWHERE.contains(&variable.as_str()) || is_injected(&variable, &text) {
             continue;
         }
@@ -126,7 +126,7 @@ pub(crate) fn environment(
                 return Err(Invalid::new(variable, "the value is not valid UTF-8"));
             }
             Some(key) => layer.put(&key.name, &variable, key.allowed.read(&text)),
-            None => return Err(Invalid::new(variable, keys::unknown(&name))),
+            None => return Err(Invalid::new(variable, keys::unknown_key_message(&name))),
         }
     }
     Ok(layer)
@@ -134,12 +134,12 @@ pub(crate) fn environment(
 
 /// Converts a path to a string. A path that is not valid UTF-8 is recorded in `paths`, so that it can be
 /// recovered.
-fn shown(path: &OsStr, paths: &mut Paths) -> String {
-    let shown = path.to_string_lossy().into_owned();
+fn path_to_text(path: &OsStr, paths: &mut Paths) -> String {
+    let path_text = path.to_string_lossy().into_owned();
     if path.to_str().is_none() {
-        paths.insert(shown.clone(), path.into());
+        paths.insert(path_text.clone(), path.into());
     }
-    shown
+    path_text
 }
 
 /// Returns `true` for the variables that Kubernetes injects for each service. A service named `rumormill`
@@ -156,7 +156,7 @@ fn is_injected(variable: &str, text: &str) -> bool {
 pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
     let mut layer = Layer::default();
     let tuning = &args.tuning;
-    let mut path = |path: &Option<PathBuf>| path.as_ref().map(|path| shown(path.as_os_str(), paths));
+    let mut path = |path: &Option<PathBuf>| path.as_ref().map(|path| path_to_text(path.as_os_str(), paths));
     let texts = [
         ("name", "--name", args.name.clone()),
         ("cluster", "--cluster", args.cluster.clone()),
@@ -222,7 +222,7 @@ pub(crate) fn flags(args: &RunArgs, paths: &mut Paths) -> Layer {
     layer
 }
 
-enum Form {
+enum FileSyntax {
     Yaml,
     Toml,
     Json,
@@ -230,12 +230,12 @@ enum Form {
 
 /// Detects a file's format from its extension, or else from its content. Deployment tools validate a file
 /// under a temporary name before they install it.
-fn form(path: &Path, text: &str) -> Form {
+fn form(path: &Path, text: &str) -> FileSyntax {
     let extension = path.extension().map(|extension| extension.to_string_lossy().to_lowercase());
     match extension.as_deref() {
-        Some("yaml" | "yml") => Form::Yaml,
-        Some("toml") => Form::Toml,
-        Some("json") => Form::Json,
+        Some("yaml" | "yml") => FileSyntax::Yaml,
+        Some("toml") => FileSyntax::Toml,
+        Some("json") => FileSyntax::Json,
         _ => {
             let mut lines =
                 text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -245,14 +245,14 @@ fn form(path: &Path, text: &str) -> Form {
                 let before = line.split(['=', ':', '"', ',']).next().unwrap_or_default();
                 line[before.len()..].starts_with('=') || (line.starts_with('[') && before.ends_with(']'))
             });
-            if is_toml { Form::Toml } else { Form::Yaml }
+            if is_toml { FileSyntax::Toml } else { FileSyntax::Yaml }
         }
     }
 }
 
-fn parsed(form: &Form, origin: &str, text: &str) -> Result<serde_json::Value, Invalid> {
+fn parse_file(form: &FileSyntax, origin: &str, text: &str) -> Result<serde_json::Value, Invalid> {
     let parsed = match form {
-        Form::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
+        FileSyntax::Json => serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}")),
         // The additional booleans of YAML 1.1 are read as strings, so that `log: off` and `name: n` work.
         _ => serde_saphyr::from_str_with_options(text, options! { strict_booleans: true })
             .map_err(|error| format!("is not YAML: {error}")),
@@ -260,7 +260,7 @@ fn parsed(form: &Form, origin: &str, text: &str) -> Result<serde_json::Value, In
     parsed.map_err(|why| Invalid::new(origin, why))
 }
 
-fn of_json(origin: &String, value: &serde_json::Value) -> Value {
+fn from_json(origin: &String, value: &serde_json::Value) -> Value {
     let kind = match value {
         serde_json::Value::Null => ValueKind::Nil,
         serde_json::Value::Bool(value) => ValueKind::Boolean(*value),
@@ -271,10 +271,10 @@ fn of_json(origin: &String, value: &serde_json::Value) -> Value {
         },
         serde_json::Value::String(text) => ValueKind::String(text.clone()),
         serde_json::Value::Array(values) => {
-            ValueKind::Array(values.iter().map(|value| of_json(origin, value)).collect())
+            ValueKind::Array(values.iter().map(|value| from_json(origin, value)).collect())
         }
         serde_json::Value::Object(fields) => {
-            let fields = fields.iter().map(|(name, value)| (name.clone(), of_json(origin, value)));
+            let fields = fields.iter().map(|(name, value)| (name.clone(), from_json(origin, value)));
             ValueKind::Table(fields.collect())
         }
     };

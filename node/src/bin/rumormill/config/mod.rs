@@ -10,7 +10,7 @@ mod print;
 pub(crate) mod services;
 mod tuning;
 
-pub(crate) use keys::{DRAIN_MS, HISTORY_RETENTION_MS, LEAVE_TIMEOUT_MS, known};
+pub(crate) use keys::{DRAIN_MS, HISTORY_RETENTION_MS, LEAVE_TIMEOUT_MS, all_keys};
 pub(crate) use print::{Origins, as_json, as_yaml};
 
 use crate::args::parse;
@@ -25,7 +25,7 @@ use rumormill_node::builder::{DEFAULT_CLUSTER, DEFAULT_LISTEN, STORE_BYTES_MAX};
 use rumormill_node::dns::Domain;
 use rumormill_node::trust::CertificateFiles;
 use rumormill_node::{CheckNetwork, HostName, NodeBuilder, Origin, join_address};
-use services::Declared;
+use services::ConfiguredInstance;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fmt;
@@ -51,7 +51,7 @@ pub(crate) struct Settings {
     pub(crate) outbound_only: bool,
     pub(crate) outbound_peers_max: Option<u32>,
     pub(crate) tags: Tags,
-    pub(crate) services: Vec<Declared>,
+    pub(crate) services: Vec<ConfiguredInstance>,
     pub(crate) dns: Option<String>,
     pub(crate) dns_domains: Vec<Domain>,
     pub(crate) dns_ttl_s: u32,
@@ -153,15 +153,15 @@ pub(crate) fn load(
     let merged = builder.build().map_err(|error| Invalid::new("configuration", error.to_string()))?;
     let given =
         merged.cache.into_table().map_err(|error| Invalid::new("configuration", error.to_string()))?;
-    settings(flat(given), &paths)
+    settings(flatten_tables(given), &paths)
 }
 
 /// Paths that are not valid UTF-8, indexed by their lossy string form.
 type Paths = BTreeMap<String, PathBuf>;
 
 /// Flattens the tables that hold dotted keys such as `tls.cert`.
-fn flat(given: impl IntoIterator<Item = (String, Value)>) -> BTreeMap<String, Value> {
-    let known = known();
+fn flatten_tables(given: impl IntoIterator<Item = (String, Value)>) -> BTreeMap<String, Value> {
+    let known = all_keys();
     let mut flat = BTreeMap::new();
     for (name, value) in given {
         let inner = format!("{name}.");
@@ -176,9 +176,9 @@ fn flat(given: impl IntoIterator<Item = (String, Value)>) -> BTreeMap<String, Va
 }
 
 fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, Invalid> {
-    let given = checked(given)?;
+    let given = check_types(given)?;
     let mut origins = BTreeMap::new();
-    for key in known() {
+    for key in all_keys() {
         let value = given.get(&key.name).cloned();
         let (value, origin) =
             value.map_or_else(|| (key.default.clone(), DEFAULT.to_owned()), |(value, at)| (Some(value), at));
@@ -187,8 +187,9 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
     let text = |key: &str| given.get(key).and_then(|(value, _)| value.as_str()).map(str::to_owned);
     let path = |key: &str| -> Result<Option<PathBuf>, Invalid> {
         let Some((value, origin)) = given.get(key) else { return Ok(None) };
-        let shown = value.as_str().unwrap_or_default();
-        let path = paths.get(shown).map_or_else(|| parse::path(OsStr::new(shown)), |path| Ok(path.clone()));
+        let path_text = value.as_str().unwrap_or_default();
+        let path =
+            paths.get(path_text).map_or_else(|| parse::path(OsStr::new(path_text)), |path| Ok(path.clone()));
         path.map(Some).map_err(|why| Invalid::new(origin, format!("'{key}': {why}")))
     };
     let number = |key: &str| given.get(key).and_then(|(value, _)| value.as_u64());
@@ -231,7 +232,7 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
         outbound_peers_max: number("outbound_peers_max").and_then(|peers| peers.try_into().ok()),
         require_seed: given.get("require_seed").is_some_and(|(value, _)| value == true),
         join,
-        services: declared(&given)?,
+        services: configured_instances(&given)?,
         tags,
         dns: text("dns"),
         dns_domains: dns_domains(&list("dns_domains"), &given)?,
@@ -258,14 +259,14 @@ fn settings(given: BTreeMap<String, Value>, paths: &Paths) -> Result<Settings, I
 }
 
 /// Returns the configured service instances.
-fn declared(given: &Given) -> Result<Vec<Declared>, Invalid> {
+fn configured_instances(given: &RawSettings) -> Result<Vec<ConfiguredInstance>, Invalid> {
     let Some((list, origin)) = given.get("services") else { return Ok(Vec::new()) };
     services::read(list).map_err(|why| Invalid::new(origin, format!("'services': {why}")))
 }
 
 /// Returns the certificate files, if any are configured.
 fn certificate(
-    given: &Given,
+    given: &RawSettings,
     path: impl Fn(&str) -> Result<Option<PathBuf>, Invalid>,
 ) -> Result<Option<CertificateFiles>, Invalid> {
     if let (Some(cert), Some(key)) = (path("tls.cert")?, path("tls.key")?) {
@@ -281,18 +282,18 @@ fn certificate(
     }
 }
 
-type Given = BTreeMap<String, (serde_json::Value, String)>;
+type RawSettings = BTreeMap<String, (serde_json::Value, String)>;
 
 /// Checks that every key is known and that every value has its key's type.
-fn checked(given: BTreeMap<String, Value>) -> Result<Given, Invalid> {
-    let known = known();
-    let mut checked = Given::new();
+fn check_types(given: BTreeMap<String, Value>) -> Result<RawSettings, Invalid> {
+    let known = all_keys();
+    let mut checked = RawSettings::new();
     for (name, value) in given {
         let origin = origin(&value).unwrap_or("configuration").to_owned();
         let Some(key) = known.iter().find(|key| key.name == name) else {
-            return Err(Invalid::new(origin, keys::unknown(&name)));
+            return Err(Invalid::new(origin, keys::unknown_key_message(&name)));
         };
-        let value = key.allowed.understood(json(&value));
+        let value = key.allowed.normalize(json(&value));
         key.allowed
             .check(&value)
             .map_err(|why| Invalid::new(&origin, format!("'{name}' cannot be {value}: {why}")))?;
@@ -311,7 +312,7 @@ fn origin(value: &Value) -> Option<&str> {
     value.origin().or_else(inner)
 }
 
-fn dns_domains(texts: &[String], given: &Given) -> Result<Vec<Domain>, Invalid> {
+fn dns_domains(texts: &[String], given: &RawSettings) -> Result<Vec<Domain>, Invalid> {
     let Some((_, origin)) = given.get("dns_domains") else { return Ok(vec![Domain::default()]) };
     if texts.is_empty() {
         return Err(Invalid::new(
@@ -327,7 +328,7 @@ fn dns_domains(texts: &[String], given: &Given) -> Result<Vec<Domain>, Invalid> 
 type Check = fn(&str) -> Result<(), String>;
 
 /// Validates the names of the node, the cluster and the datacenter, and the listen addresses.
-fn check_texts(given: &Given) -> Result<(), Invalid> {
+fn check_texts(given: &RawSettings) -> Result<(), Invalid> {
     let checks: [(&str, Check); 6] = [
         ("name", name),
         ("cluster", cluster),
@@ -363,7 +364,7 @@ fn datacenter(text: &str) -> Result<(), String> {
 fn check_each<T, E: fmt::Display>(
     key: &str,
     texts: &[String],
-    given: &Given,
+    given: &RawSettings,
     read: impl Fn(&str) -> Result<T, E>,
 ) -> Result<(), Invalid> {
     for text in texts {
@@ -376,9 +377,9 @@ fn check_each<T, E: fmt::Display>(
 }
 
 /// Applies the configured values to the default tuning and validates the result.
-fn tuning(given: &Given) -> Result<Tuning, Invalid> {
+fn tuning(given: &RawSettings) -> Result<Tuning, Invalid> {
     let mut fields = serde_json::to_value(Tuning::default()).expect("a tuning encodes");
-    for key in known() {
+    for key in all_keys() {
         if let (Some(field), Some((value, _))) = (&key.field, given.get(&key.name)) {
             fields[field] = key.allowed.as_field(value);
         }

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 /// A configured instance of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Declared {
+pub(crate) struct ConfiguredInstance {
     pub(crate) instance: Instance,
     pub(crate) check: Option<Check>,
 }
@@ -40,7 +40,7 @@ struct ServiceFields {
     name: String,
     id: Option<String>,
     address: Option<String>,
-    port: Option<Whole<1, { u16::MAX as u64 }>>,
+    port: Option<BoundedInteger<1, { u16::MAX as u64 }>>,
     #[serde(default)]
     tags: Vec<String>,
     labels: Option<Vec<String>>,
@@ -56,18 +56,18 @@ struct CheckFields {
     ca: Option<String>,
     server_name: Option<String>,
     output: Option<bool>,
-    interval_ms: Option<Whole<0, { u64::MAX }>>,
-    timeout_ms: Option<Whole<0, { u64::MAX }>>,
-    failures: Option<Whole<1, { u32::MAX as u64 }>>,
+    interval_ms: Option<BoundedInteger<0, { u64::MAX }>>,
+    timeout_ms: Option<BoundedInteger<0, { u64::MAX }>>,
+    failures: Option<BoundedInteger<1, { u32::MAX as u64 }>>,
 }
 
 /// A whole number in any spelling that a top-level setting accepts.
-struct Whole<const MIN: u64, const MAX: u64>(u64);
+struct BoundedInteger<const MIN: u64, const MAX: u64>(u64);
 
-impl<'de, const MIN: u64, const MAX: u64> Deserialize<'de> for Whole<MIN, MAX> {
+impl<'de, const MIN: u64, const MAX: u64> Deserialize<'de> for BoundedInteger<MIN, MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let allowed = Allowed::Number { min: MIN, max: MAX };
-        let value = allowed.understood(Value::deserialize(deserializer)?);
+        let value = allowed.normalize(Value::deserialize(deserializer)?);
         allowed.check(&value).map_err(D::Error::custom)?;
         u64::deserialize(value).map(Self).map_err(D::Error::custom)
     }
@@ -81,24 +81,24 @@ enum CommandLine {
 }
 
 /// Parses the list of instances. An error names the invalid instance.
-pub(super) fn read(list: &Value) -> Result<Vec<Declared>, String> {
+pub(super) fn read(list: &Value) -> Result<Vec<ConfiguredInstance>, String> {
     let list: Vec<ServiceFields> =
         serde_path_to_error::deserialize(list).map_err(|error| error.to_string())?;
     if list.len() > INSTANCES_MAX {
         return Err(format!("a node can have at most {INSTANCES_MAX} instances"));
     }
-    let mut all: Vec<Declared> = Vec::new();
+    let mut all: Vec<ConfiguredInstance> = Vec::new();
     for fields in list {
         let id = fields.id.as_ref().unwrap_or(&fields.name).clone();
         if all.iter().any(|other| other.instance.id == id) {
             return Err(format!("'{id}' is defined twice; give each instance on a node its own 'id'"));
         }
-        all.push(declared(&id, fields).map_err(|why| format!("'{id}': {why}"))?);
+        all.push(parse_instance(&id, fields).map_err(|why| format!("'{id}': {why}"))?);
     }
     Ok(all)
 }
 
-fn declared(id: &str, fields: ServiceFields) -> anyhow::Result<Declared> {
+fn parse_instance(id: &str, fields: ServiceFields) -> anyhow::Result<ConfiguredInstance> {
     let tags = fields.tags.iter().map(|tag| read_tag(tag)).collect::<Result<_, _>>();
     let tags = tags.map_err(|why| anyhow!("'tags': {why}; use 'labels' for free text"))?;
     let name = parse::service_name(&fields.name).map_err(anyhow::Error::msg)?;
@@ -109,7 +109,10 @@ fn declared(id: &str, fields: ServiceFields) -> anyhow::Result<Declared> {
     let mut instance = Instance::new(service).with_id(id);
     instance.labels = fields.labels;
     instance.check()?;
-    Ok(Declared { instance, check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)? })
+    Ok(ConfiguredInstance {
+        instance,
+        check: fields.check.map(check).transpose().map_err(anyhow::Error::msg)?,
+    })
 }
 
 fn check(fields: CheckFields) -> Result<Check, String> {

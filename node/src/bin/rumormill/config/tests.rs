@@ -252,7 +252,7 @@ fn printed_configuration_round_trips() {
 #[test]
 fn every_key_is_documented() {
     let text = include_str!("../../../../../docs/configuration.md");
-    for key in known() {
+    for key in all_keys() {
         assert!(
             text.contains(&format!("| `{}` |", key.name)),
             "{} is not in docs/configuration.md",

@@ -79,17 +79,17 @@ struct Summary {
 }
 
 pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let mut cluster = Cluster::start(&args).await?;
     for at in 0..cluster.names.len() {
-        cluster.knows_all(at, begun).await?;
+        cluster.wait_for_all_members(at, started_at).await?;
     }
-    let joined_ms = millis(begun.elapsed());
+    let joined_ms = millis(started_at.elapsed());
     progress(&format!("{} nodes joined in {joined_ms:.0} ms; measuring idle cost", args.nodes));
     let arrivals = cluster.watch().await?;
     // Let the traffic caused by joining subside before measuring the idle cost.
     sleep(Duration::from_secs(2)).await;
-    let idle = cluster.idle(Duration::from_secs(args.idle_s)).await?;
+    let idle = cluster.measure_idle(Duration::from_secs(args.idle_s)).await?;
     let (updates, spent) = cluster.updates(&args, arrivals).await?;
     let tuning = args.tuning.tuning()?;
     let mut times: Vec<f64> = updates.iter().filter_map(|update| update.ms).collect();
@@ -116,17 +116,17 @@ pub(crate) async fn spread(args: BenchSpreadArgs) -> anyhow::Result<()> {
         idle_bytes_per_second_per_node: idle.bytes_per_s,
         cpu_seconds_per_second_per_node_idle: idle.cpu,
         rss_bytes_per_node: idle.rss,
-        own_bytes_per_node: idle.own,
+        own_bytes_per_node: idle.private_bytes,
     };
-    cluster.end().await;
+    cluster.stop_nodes().await;
     if args.json {
         output::print(&format!("{}\n", serde_json::to_string(&summary)?))
     } else {
-        shown(&summary)
+        print_summary(&summary)
     }
 }
 
-fn shown(summary: &Summary) -> anyhow::Result<()> {
+fn print_summary(summary: &Summary) -> anyhow::Result<()> {
     let fields = serde_json::to_value(summary)?;
     let lines = fields.as_object().into_iter().flatten().map(|(name, value)| match value.as_f64() {
         Some(number) if value.is_f64() => format!("{name:37} {number:.3}\n"),
@@ -144,19 +144,19 @@ struct Cluster {
 }
 
 /// Traffic sent by all nodes during `span`.
-struct Spent {
+struct Traffic {
     messages: u64,
     bytes: u64,
     span: Duration,
 }
 
 /// Average resource usage of one idle node.
-struct Idle {
+struct IdleUsage {
     messages_per_s: f64,
     bytes_per_s: f64,
     cpu: Option<f64>,
     rss: Option<f64>,
-    own: Option<f64>,
+    private_bytes: Option<f64>,
 }
 
 /// Receives `(node index, update number)` whenever an update arrives at a node.
@@ -212,7 +212,7 @@ impl Cluster {
     }
 
     /// Waits until the node at index `at` sees all nodes as alive.
-    async fn knows_all(&mut self, at: usize, begun: Instant) -> anyhow::Result<()> {
+    async fn wait_for_all_members(&mut self, at: usize, started_at: Instant) -> anyhow::Result<()> {
         let count = self.names.len();
         loop {
             let alive = self
@@ -222,7 +222,7 @@ impl Cluster {
             if alive as usize == count {
                 return Ok(());
             }
-            if begun.elapsed() > JOIN_LIMIT {
+            if started_at.elapsed() > JOIN_LIMIT {
                 bail!(
                     "membership did not converge: {} sees {alive} of {count} nodes as alive after {} s",
                     self.names[at],
@@ -270,7 +270,7 @@ impl Cluster {
     }
 
     /// Returns the total number of messages and bytes sent by all nodes.
-    async fn sent(&self) -> anyhow::Result<(u64, u64)> {
+    async fn total_sent(&self) -> anyhow::Result<(u64, u64)> {
         let mut messages = 0;
         let mut bytes = 0;
         for at in 0..self.names.len() {
@@ -281,22 +281,22 @@ impl Cluster {
         Ok((messages, bytes))
     }
 
-    async fn idle(&self, span: Duration) -> anyhow::Result<Idle> {
-        let before = self.sent().await?;
-        let begun = Instant::now();
+    async fn measure_idle(&self, span: Duration) -> anyhow::Result<IdleUsage> {
+        let before = self.total_sent().await?;
+        let started_at = Instant::now();
         let cpu_before = self.cpu_seconds();
         sleep(span).await;
-        let seconds = begun.elapsed().as_secs_f64();
+        let seconds = started_at.elapsed().as_secs_f64();
         let cpu_after = self.cpu_seconds();
-        let after = self.sent().await?;
+        let after = self.total_sent().await?;
         let nodes = self.names.len() as f64;
         let rate = |before: u64, after: u64| (after - before) as f64 / seconds / nodes;
-        Ok(Idle {
+        Ok(IdleUsage {
             messages_per_s: rate(before.0, after.0),
             bytes_per_s: rate(before.1, after.1),
             cpu: cpu_before.zip(cpu_after).map(|(before, after)| (after - before) / seconds / nodes),
             rss: self.memory_bytes("VmRSS:").map(|bytes| bytes as f64 / nodes),
-            own: self.memory_bytes("RssAnon:").map(|bytes| bytes as f64 / nodes),
+            private_bytes: self.memory_bytes("RssAnon:").map(|bytes| bytes as f64 / nodes),
         })
     }
 
@@ -304,9 +304,9 @@ impl Cluster {
         &self,
         args: &BenchSpreadArgs,
         mut arrivals: Arrivals,
-    ) -> anyhow::Result<(Vec<Update>, Spent)> {
-        let before = self.sent().await?;
-        let begun = Instant::now();
+    ) -> anyhow::Result<(Vec<Update>, Traffic)> {
+        let before = self.total_sent().await?;
+        let started_at = Instant::now();
         let mut updates = Vec::new();
         let mut seed = args.seed;
         for number in 0..args.updates {
@@ -321,12 +321,12 @@ impl Cluster {
             updates.push(update);
             sleep(Duration::from_millis(args.pause_ms)).await;
         }
-        let span = begun.elapsed();
-        let after = self.sent().await?;
+        let span = started_at.elapsed();
+        let after = self.total_sent().await?;
         if !args.json {
             progress("");
         }
-        Ok((updates, Spent { messages: after.0 - before.0, bytes: after.1 - before.1, span }))
+        Ok((updates, Traffic { messages: after.0 - before.0, bytes: after.1 - before.1, span }))
     }
 
     async fn update(
@@ -336,7 +336,7 @@ impl Cluster {
         key: &str,
         arrivals: &mut Arrivals,
     ) -> anyhow::Result<Update> {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         if let Some(node) = self.handles.get(at) {
             node.set(key, number).await?;
         } else {
@@ -345,13 +345,13 @@ impl Cluster {
             let _: EntryView = self.clients[at].send(hyper::Method::PUT, &path, Some(&body)).await?;
         }
         let mut reached = vec![false; self.names.len()];
-        let mut last = begun.elapsed();
+        let mut last = started_at.elapsed();
         while reached.contains(&false) {
-            let Ok(arrival) = timeout_at(begun + UPDATE_LIMIT, arrivals.recv()).await else { break };
+            let Ok(arrival) = timeout_at(started_at + UPDATE_LIMIT, arrivals.recv()).await else { break };
             let (at, arrived) = arrival.context("all nodes stopped during the benchmark")?;
             if arrived == u64::from(number) {
                 reached[at] = true;
-                last = begun.elapsed();
+                last = started_at.elapsed();
             }
         }
         let reached = reached.into_iter().filter(|reached| *reached).count();
@@ -391,13 +391,13 @@ impl Cluster {
         self.pids().into_iter().map(bytes).sum()
     }
 
-    async fn end(self) {
+    async fn stop_nodes(self) {
         let mut stops = JoinSet::new();
         for node in self.handles {
             stops.spawn(async move { node.shutdown().await });
         }
         stops.join_all().await;
-        processes::end(self.children).await;
+        processes::stop_nodes(self.children).await;
     }
 }
 

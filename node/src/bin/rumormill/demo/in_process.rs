@@ -27,7 +27,7 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
         match cluster.start(at, 0).await {
             Ok(node) => cluster.nodes.push(node),
             Err(error) => {
-                end(&cluster.nodes).await;
+                stop_nodes(&cluster.nodes).await;
                 return Err(error);
             }
         }
@@ -41,22 +41,25 @@ pub(crate) async fn run(args: DemoArgs) -> anyhow::Result<()> {
     announce(&args, &cluster.specs, cluster.keys.as_ref()).await?;
     let outcome = tokio::select! {
         () = signals::termination() => Ok(()),
-        outcome = play_on(args.scenario, &mut cluster) => outcome,
+        outcome = play_and_keep_running(args.scenario, &mut cluster) => outcome,
     };
     println!("stopping");
-    end(&cluster.nodes).await;
+    stop_nodes(&cluster.nodes).await;
     outcome
 }
 
 /// Runs the scenario, if any, and then keeps the cluster running. Returns only if the scenario fails.
-pub(crate) async fn play_on(scenario: Option<Scenario>, cluster: &mut DemoCluster) -> anyhow::Result<()> {
+pub(crate) async fn play_and_keep_running(
+    scenario: Option<Scenario>,
+    cluster: &mut DemoCluster,
+) -> anyhow::Result<()> {
     if let Some(scenario) = scenario {
         scenarios::play(scenario, cluster).await?;
     }
     std::future::pending().await
 }
 
-async fn end(nodes: &[NodeHandle]) {
+async fn stop_nodes(nodes: &[NodeHandle]) {
     let stops: Vec<_> =
         nodes.iter().cloned().map(|node| tokio::spawn(async move { node.shutdown().await })).collect();
     for stop in stops {

@@ -4,7 +4,7 @@
 //! therefore stop even if this process is killed.
 
 use super::cluster::{DemoCluster, NodeSpec, client};
-use super::in_process::{announce, play_on, print_nodes, specs};
+use super::in_process::{announce, play_and_keep_running, print_nodes, specs};
 use crate::args::{DemoArgs, LogArgs, LogFormat, PageArgs, TuningArgs};
 use crate::config::Pages;
 use crate::support::{key_file, signals};
@@ -37,7 +37,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
         add_options(&mut command, &args.pages, &log);
         children.push((spec.name.clone(), spawn(spec, command)?));
         if let Err(error) = wait_for_response(spec, keys.as_ref(), &mut children).await {
-            end(children).await;
+            stop_nodes(children).await;
             return Err(error);
         }
     }
@@ -55,7 +55,7 @@ pub(crate) async fn run(args: DemoArgs, log: LogArgs) -> anyhow::Result<()> {
     let pages = Pages::default();
     let mut stage = DemoCluster { specs, tuning, pages, keys, nodes: Vec::new() };
     let signal = signals::termination();
-    let play = play_on(args.scenario, &mut stage);
+    let play = play_and_keep_running(args.scenario, &mut stage);
     tokio::pin!(signal, play);
     loop {
         tokio::select! {
@@ -163,7 +163,7 @@ pub(crate) async fn wait_for_response(
     }
 }
 
-pub(crate) async fn end(children: Vec<(String, Child)>) {
+pub(crate) async fn stop_nodes(children: Vec<(String, Child)>) {
     for (_, mut child) in children {
         drop(child.stdin.take());
         // If the child does not exit in time, dropping it kills it.

@@ -164,7 +164,11 @@ async fn config(cluster: &DemoCluster) -> anyhow::Result<()> {
             let (name, at, event) = next
                 .context("timed out waiting for a change to reach all watchers")?
                 .context("all watch streams closed")?;
-            if event.entry.as_ref().is_some_and(|it| it.version == entry.version && it.key == entry.key) {
+            if event
+                .entry
+                .as_ref()
+                .is_some_and(|received| received.version == entry.version && received.key == entry.key)
+            {
                 missing -= 1;
                 let from = event
                     .from
@@ -192,18 +196,18 @@ async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     }
     let everyone: Vec<usize> = (0..clients.len()).collect();
     for at in &everyone {
-        seen(cluster, &clients, &everyone, *at, Health::Up).await?;
+        wait_for_health(cluster, &clients, &everyone, *at, Health::Up).await?;
     }
     println!("\nEvery node sees all {} instances as up.", clients.len());
     let last = clients.len() - 1;
     sleep(PAUSE).await;
     step(cluster, "reports its service as degraded");
     publish(&clients[last], Health::Degraded, "the database is slow").await?;
-    seen(cluster, &clients, &everyone, last, Health::Degraded).await?;
+    wait_for_health(cluster, &clients, &everyone, last, Health::Degraded).await?;
     sleep(PAUSE).await;
     step(cluster, "reports its service as healthy again");
     publish(&clients[last], Health::Up, "").await?;
-    seen(cluster, &clients, &everyone, last, Health::Up).await?;
+    wait_for_health(cluster, &clients, &everyone, last, Health::Up).await?;
     if cluster.nodes.is_empty() || last == 0 {
         println!("\nStop a node's process (kill PID) to see its service marked as down.");
         return Ok(());
@@ -211,12 +215,12 @@ async fn health(cluster: &mut DemoCluster) -> anyhow::Result<()> {
     sleep(PAUSE).await;
     step(cluster, "crashes. Its peers suspect it and then mark it as down");
     cluster.nodes[last].shutdown().await;
-    seen(cluster, &clients, &everyone[..last], last, Health::Down).await?;
+    wait_for_health(cluster, &clients, &everyone[..last], last, Health::Down).await?;
     sleep(PAUSE).await;
     step(cluster, "restarts and publishes its service again");
     cluster.nodes[last] = cluster.start(last, 0).await?;
     publish(&clients[last], Health::Up, "").await?;
-    seen(cluster, &clients, &everyone, last, Health::Up).await?;
+    wait_for_health(cluster, &clients, &everyone, last, Health::Up).await?;
     println!(
         "\nTry it yourself: curl -X POST {}/api/v1/services -H 'content-type: application/json' \\",
         cluster.specs[0].url()
@@ -238,7 +242,7 @@ async fn publish(client: &Client, health: Health, reason: &str) -> Result<(), Cl
 
 /// Waits until every node in `by` sees the service of node `of` with the given health, and prints how long
 /// each one took.
-async fn seen(
+async fn wait_for_health(
     cluster: &DemoCluster,
     clients: &[Client],
     by: &[usize],

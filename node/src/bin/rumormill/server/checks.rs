@@ -1,6 +1,6 @@
 //! Publishes the service instances declared in the node's configuration and runs their health checks.
 
-use crate::config::services::{Check, Declared, Probe};
+use crate::config::services::{Check, ConfiguredInstance, Probe};
 use crate::support::process::{End, Finished, Program, Role};
 use futures_util::future::{join, join_all};
 use rumormill_api::NOT_CHECKED;
@@ -17,16 +17,16 @@ use tracing::{error, warn};
 
 /// The declared instances by ID, each with its health check task if it has a check.
 #[derive(Default)]
-pub(crate) struct Checks(BTreeMap<String, (Declared, Option<JoinHandle<()>>)>);
+pub(crate) struct Checks(BTreeMap<String, (ConfiguredInstance, Option<JoinHandle<()>>)>);
 
 impl Checks {
     /// Replaces the set of declared instances with `wanted`. Checks of unchanged instances keep running.
-    pub(crate) async fn configure(&mut self, wanted: &[Declared], node: &NodeHandle) {
+    pub(crate) async fn configure(&mut self, wanted: &[ConfiguredInstance], node: &NodeHandle) {
         node.reserve_services(wanted.iter().map(|declared| declared.instance.id.clone()));
         let mut outdated: BTreeMap<_, _> =
             self.0.extract_if(.., |_, (old, _)| !wanted.contains(old)).collect();
         outdated.values().filter_map(|(_, task)| task.as_ref()).for_each(JoinHandle::abort);
-        let added: Vec<&Declared> =
+        let added: Vec<&ConfiguredInstance> =
             wanted.iter().filter(|new| !self.0.contains_key(&new.instance.id)).collect();
         let changed = added.iter().map(|new| outdated.remove(&new.instance.id).is_some());
         let registrations: Vec<_> =
@@ -50,7 +50,11 @@ impl Checks {
 }
 
 /// Registers an instance that is new, or whose declaration has changed. Returns `true` on success.
-async fn add(Declared { instance, check }: &Declared, is_changed: bool, node: &NodeHandle) -> bool {
+async fn add(
+    ConfiguredInstance { instance, check }: &ConfiguredInstance,
+    is_changed: bool,
+    node: &NodeHandle,
+) -> bool {
     if let Some(warning) = instance.service.address.as_deref().and_then(address_warning) {
         warn!(target: "rumormill::checks", service = instance.id, "{warning}");
     }

@@ -7,9 +7,9 @@
 use super::checks::Checks;
 use super::{start_error, systemd};
 use crate::args::RunArgs;
-use crate::config::{self, Settings, known};
+use crate::config::{self, Settings, all_keys};
 use crate::support::key_file;
-use crate::support::key_file::Watched;
+use crate::support::key_file::KeyFileWatcher;
 use crate::support::logs::Log;
 use crate::support::signals::{self, Termination};
 use anyhow::{Context, anyhow};
@@ -48,7 +48,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     if let Some(file) = settings.key_file.clone().or_else(default_path) {
         builder = builder.commands_key(file);
     }
-    let mut watched = Watched::new(keys);
+    let mut watched = KeyFileWatcher::new(keys);
     if settings.insecure {
         builder = builder.insecure();
     }
@@ -106,7 +106,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     let ready = node.clone();
     tokio::spawn(async move {
         if ready.ready().await.is_ok() {
-            systemd::is_ready();
+            systemd::notify_ready();
         }
     });
     let in_terminal = stdin().is_terminal();
@@ -115,7 +115,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
     loop {
         tokio::select! {
             end = ends.next() => {
-                systemd::stops();
+                systemd::notify_stopping();
                 if end == Termination::Terminate {
                     drain(&node, &settings, &mut ends).await;
                 }
@@ -135,7 +135,7 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                 checks.configure(&settings.services, &node).await;
                 watched.poll_now();
             }
-            keys = watched.changed() => exchange(&node, keys).await,
+            keys = watched.changed() => rotate_keys(&node, keys).await,
             () = &mut parent => {
                 info!(target: "rumormill::run", "the parent process closed stdin; stopping");
                 break;
@@ -144,19 +144,19 @@ pub(crate) async fn run(args: RunArgs, mut settings: Settings, log: Arc<Log>) ->
                 warn_of_unreplicated_keys(&node, &args, &settings).await;
                 node.shutdown().await;
                 return match ending {
-                    ExitReason::NameTaken { other } => Err(name_taken(&node, other)),
+                    ExitReason::NameTaken { other } => Err(name_conflict_error(&node, other)),
                     ExitReason::Failed => Err(anyhow!("the engine failed, which is a bug; restart the node")),
                     _ => Ok(()),
                 };
             }
         }
     }
-    node.shutdown_checked().await.map_err(unsaved)?;
+    node.shutdown_checked().await.map_err(flush_error)?;
     info!(target: "rumormill::run", "stopped");
     Ok(())
 }
 
-fn unsaved(error: FlushError) -> anyhow::Error {
+fn flush_error(error: FlushError) -> anyhow::Error {
     let cause = match error {
         FlushError::Refused(why) => why,
         _ => "the write did not complete in time".to_owned(),
@@ -225,7 +225,7 @@ async fn start_with_dns(
     Ok((node, Some(dns)))
 }
 
-fn name_taken(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
+fn name_conflict_error(node: &NodeHandle, other: Option<Address>) -> anyhow::Error {
     let at = other.map_or_else(String::new, |other| format!(" at {other}"));
     anyhow!(
         "the cluster has another node{at} with the name '{}'; start this one with another --name",
@@ -272,7 +272,7 @@ async fn warn_of_unreplicated_keys(node: &NodeHandle, args: &RunArgs, settings: 
     }
 }
 
-async fn exchange(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
+async fn rotate_keys(node: &NodeHandle, keys: Result<Keys, KeyFileError>) {
     let exchanged = match keys {
         Ok(keys) => node.exchange_keys(&keys).await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
@@ -308,7 +308,7 @@ async fn reload(args: &RunArgs, settings: Settings, node: &NodeHandle, log: &Log
         return settings;
     }
     info!(target: "rumormill::run", log = log.filter(), tuning = %serde_json::json!(next.tuning), "reloaded the configuration");
-    let fixed = known()
+    let fixed = all_keys()
         .into_iter()
         .filter(|key| key.field.is_none() && !["log", "services"].contains(&key.name.as_str()));
     let changed = fixed.filter(|key| {

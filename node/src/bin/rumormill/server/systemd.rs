@@ -4,13 +4,13 @@
 use sd_notify::{NotifyState, notify};
 
 /// Notifies systemd that the node is ready, so that dependent units can start.
-pub(crate) fn is_ready() {
+pub(crate) fn notify_ready() {
     #[cfg(unix)]
     send(NotifyState::Ready);
 }
 
 /// Notifies systemd that the node is shutting down.
-pub(crate) fn stops() {
+pub(crate) fn notify_stopping() {
     #[cfg(unix)]
     send(NotifyState::Stopping);
 }

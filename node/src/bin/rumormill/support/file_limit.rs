@@ -27,7 +27,9 @@ mod system {
     /// Raises the soft limit to the hard limit.
     pub(crate) fn raise() {
         let original = getrlimit(Resource::Nofile).current;
-        if let Some(original) = original.filter(|_| rlimit::raise_limit() != original) {
+        if let Some(original) = original
+            && rlimit::raise_limit() != Some(original)
+        {
             ORIGINAL.get_or_init(|| original);
         }
     }

@@ -27,27 +27,27 @@ pub(crate) fn find(named: Option<&Path>) -> anyhow::Result<Option<(PathBuf, Keys
 
 /// Polls the key file for changes. Polling is needed because Kubernetes updates a mounted secret without
 /// sending a signal.
-pub(crate) struct Watched {
+pub(crate) struct KeyFileWatcher {
     path: Option<PathBuf>,
     keys: Option<Keys>,
     /// The last error that was reported, used to suppress repeats.
     last_error: Option<String>,
-    look: Interval,
+    poll_interval: Interval,
 }
 
-impl Watched {
+impl KeyFileWatcher {
     /// Creates a watcher from a path and the keys that were already read from it.
     pub(crate) fn new(found: Option<(PathBuf, Keys)>) -> Self {
         let (path, keys) = found.unzip();
-        let mut look = interval(POLL_INTERVAL);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self { path, keys, last_error: None, look }
+        let mut poll_interval = interval(POLL_INTERVAL);
+        poll_interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Self { path, keys, last_error: None, poll_interval }
     }
 
     /// Waits until the file contains different keys, or until reading it fails with a new error.
     pub(crate) async fn changed(&mut self) -> Result<Keys, KeyFileError> {
         loop {
-            self.look.tick().await;
+            self.poll_interval.tick().await;
             let Some(path) = &self.path else { return std::future::pending().await };
             match file::read_again(path) {
                 Ok(keys) if self.keys.as_ref() == Some(&keys) => {}
@@ -70,7 +70,7 @@ impl Watched {
 
     /// Makes the next poll happen immediately.
     pub(crate) fn poll_now(&mut self) {
-        self.look.reset_immediately();
+        self.poll_interval.reset_immediately();
     }
 }
 

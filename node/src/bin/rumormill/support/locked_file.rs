@@ -22,25 +22,24 @@ impl LockedFile {
     /// Locks the file at `given`, which does not have to exist. A symbolic link is resolved to its target.
     pub(crate) fn take(given: &Path) -> anyhow::Result<Self> {
         let mut path = std::path::absolute(given)?;
-        let shown = given.display();
+        let name = given.display();
         for _ in 0..LINKS_MAX {
             let Ok(target) = fs::read_link(&path) else { break };
             // Replacing the target of a link such as `/dev/fd/3` would discard what is written to the descriptor.
-            let is_in_proc = path.with_file_name(".").canonicalize().is_ok_and(|it| it.starts_with("/proc"));
+            let is_in_proc =
+                path.with_file_name(".").canonicalize().is_ok_and(|directory| directory.starts_with("/proc"));
             ensure!(
                 !is_in_proc,
-                "{shown} refers to an open file descriptor; pass the path of the file itself"
+                "{name} refers to an open file descriptor; pass the path of the file itself"
             );
             path = path.with_file_name(target);
         }
-        ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{shown} is not a regular file");
-        let lock = try_lock(&helper(&path, "lock"));
+        ensure!(given.is_file() || !(given.exists() || path.is_symlink()), "{name} is not a regular file");
+        let lock = try_lock(&hidden_sibling(&path, "lock"));
         let Some(lock) =
-            lock.with_context(|| format!("failed to create a lock file in the directory of {shown}"))?
+            lock.with_context(|| format!("failed to create a lock file in the directory of {name}"))?
         else {
-            bail!(
-                "{shown} is locked by another rumormill process; stop that process or use a different file"
-            );
+            bail!("{name} is locked by another rumormill process; stop that process or use a different file");
         };
         Ok(Self { path, _lock: lock })
     }
@@ -49,14 +48,14 @@ impl LockedFile {
         &self.path
     }
 
-    pub(crate) fn helper(&self, extension: &str) -> PathBuf {
-        helper(&self.path, extension)
+    pub(crate) fn hidden_sibling(&self, extension: &str) -> PathBuf {
+        hidden_sibling(&self.path, extension)
     }
 
     /// Writes the next version of the file to the temporary file `.NAME.new`, with `extension` appended.
     /// `mode` applies only if the file does not exist yet.
     pub(crate) fn draft(&self, text: &str, extension: Option<&OsStr>, mode: u32) -> io::Result<Draft> {
-        let path = self.helper("new").with_added_extension(extension.unwrap_or_default());
+        let path = self.hidden_sibling("new").with_added_extension(extension.unwrap_or_default());
         Draft::write(path, text, Some(&self.path), mode)
     }
 }
@@ -73,7 +72,7 @@ pub(crate) fn try_lock(path: &Path) -> io::Result<Option<File>> {
     }
 }
 
-fn helper(path: &Path, extension: &str) -> PathBuf {
+fn hidden_sibling(path: &Path, extension: &str) -> PathBuf {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     path.with_file_name(name).with_added_extension(extension)

@@ -21,7 +21,7 @@ use tracing_subscriber::{Registry, reload};
 const LINES_MAX: usize = 2_048;
 
 /// A guard that flushes buffered lines when dropped, waiting up to one second for the reader.
-pub(crate) type Written = WorkerGuard;
+pub(crate) type FlushGuard = WorkerGuard;
 
 /// A handle for changing the log filter and reading the number of dropped lines.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub(crate) struct Log {
     /// Number of lines dropped because the buffer was full.
     dropped: ErrorCounter,
     /// Number of lines dropped because the write failed.
-    refused: Arc<AtomicU64>,
+    failed_writes: Arc<AtomicU64>,
     filter: Mutex<String>,
     handle: reload::Handle<Targets, Registry>,
 }
@@ -43,7 +43,7 @@ pub(crate) fn start(
     wanted: Option<&str>,
     format: LogFormat,
     default: &str,
-) -> Result<(Arc<Log>, Written), (&'static str, String)> {
+) -> Result<(Arc<Log>, FlushGuard), (&'static str, String)> {
     let from_environment = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let (wanted, named) = match (wanted, from_environment) {
         (Some(wanted), _) => (wanted.to_owned(), "--log"),
@@ -53,8 +53,8 @@ pub(crate) fn start(
     let filter = parse(&wanted).map_err(|why| (named, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let registry = tracing_subscriber::registry().with(filter);
-    let refused = Arc::default();
-    let to = Lines { to: stderr(), refused: Arc::clone(&refused), is_torn: false };
+    let failed_writes = Arc::default();
+    let to = Lines { to: stderr(), failed_writes: Arc::clone(&failed_writes), is_torn: false };
     let (writer, written) = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).finish(to);
     let dropped = writer.error_counter();
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
@@ -64,7 +64,7 @@ pub(crate) fn start(
         }
         LogFormat::Json => registry.with(lines.json().flatten_event(true)).init(),
     }
-    Ok((Arc::new(Log { dropped, refused, filter: Mutex::new(wanted), handle }), written))
+    Ok((Arc::new(Log { dropped, failed_writes, filter: Mutex::new(wanted), handle }), written))
 }
 
 impl LogControl for Log {
@@ -73,7 +73,7 @@ impl LogControl for Log {
     }
 
     fn dropped(&self) -> u64 {
-        self.dropped.dropped_lines() as u64 + self.refused.load(Ordering::Relaxed)
+        self.dropped.dropped_lines() as u64 + self.failed_writes.load(Ordering::Relaxed)
     }
 
     fn set_filter(&self, filter: &str) -> Result<(), String> {
@@ -88,7 +88,7 @@ impl LogControl for Log {
 #[derive(Debug)]
 struct Lines<W> {
     to: W,
-    refused: Arc<AtomicU64>,
+    failed_writes: Arc<AtomicU64>,
     /// Whether the last write failed and may have left a partial line in the output.
     is_torn: bool,
 }
@@ -97,7 +97,7 @@ impl<W: Write> Write for Lines<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let end = if self.is_torn { "\n" } else { "" };
         self.is_torn = self.to.write_all(end.as_bytes()).and_then(|()| self.to.write_all(line)).is_err();
-        self.refused.fetch_add(self.is_torn.into(), Ordering::Relaxed);
+        self.failed_writes.fetch_add(self.is_torn.into(), Ordering::Relaxed);
         Ok(line.len())
     }
 
@@ -140,7 +140,8 @@ pub(crate) fn parse(wanted: &str) -> Result<Targets, String> {
         [level] if is_level(level) => format!("warn,rumormill_node={level},rumormill={level}"),
         _ => items.join(","),
     };
-    let filter = filter.parse().ok().filter(|_| !items.is_empty() && items.iter().all(is_known));
+    let is_valid = !items.is_empty() && items.iter().all(is_known);
+    let filter = if is_valid { filter.parse().ok() } else { None };
     filter.ok_or_else(|| {
         format!(
             "'{wanted}' is not a valid log filter; use off, error, warn, info, debug, trace, or a list such as \
@@ -175,13 +176,13 @@ mod tests {
     fn output_resumes_on_new_line_after_failed_write() {
         let mut full = [0; 10];
         let mut roomy = [0; 8];
-        let mut lines = Lines { to: &mut full[..], refused: Arc::default(), is_torn: false };
+        let mut lines = Lines { to: &mut full[..], failed_writes: Arc::default(), is_torn: false };
         for line in ["first\n", "second\n", "third\n"] {
             lines.write_all(line.as_bytes()).expect("write errors are not propagated");
         }
         lines.to = &mut roomy;
         lines.write_all(b"fourth\n").expect("write errors are not propagated");
-        assert_eq!(lines.refused.load(Ordering::Relaxed), 2);
+        assert_eq!(lines.failed_writes.load(Ordering::Relaxed), 2);
         assert_eq!((&full, &roomy), (b"first\nseco", b"\nfourth\n"));
     }
 }

@@ -120,7 +120,7 @@ pub(crate) fn print_or_exit(text: &str) {
 /// Waits until the reader closes stdout. This lets `watch | head -1` exit without waiting for a second line
 /// of output.
 #[cfg(unix)]
-pub(crate) async fn unread() {
+pub(crate) async fn stdout_closed() {
     use rustix::event::{PollFd, PollFlags, poll};
     let waits = tokio::task::spawn_blocking(|| {
         let out = stdout();
@@ -133,7 +133,7 @@ pub(crate) async fn unread() {
 }
 
 #[cfg(not(unix))]
-pub(crate) async fn unread() {
+pub(crate) async fn stdout_closed() {
     std::future::pending().await
 }
 
@@ -171,8 +171,8 @@ mod tests {
     fn coloured_status_keeps_column_alignment() {
         let rows = [["a", "down", ""], ["down", "alive", "note"]].map(|row| row.map(str::to_owned));
         let heading = ["NODE", "STATUS", "NOTE"];
-        let plain = "NODE  STATUS  NOTE\na     down\ndown  alive   note\n";
-        assert_eq!(format_table(heading, &rows, false), plain);
+        let plain_text = "NODE  STATUS  NOTE\na     down\ndown  alive   note\n";
+        assert_eq!(format_table(heading, &rows, false), plain_text);
         let coloured = format_table(heading, &rows, true);
         assert!(coloured.starts_with("\x1b[1mNODE\x1b[0m  \x1b[1mSTATUS\x1b[0m"), "{coloured:?}");
         assert!(coloured.contains("\na     \x1b[31mdown\x1b[0m\n"), "{coloured:?}");

@@ -179,7 +179,7 @@ mod system {
             command.process_group(0);
         }
         let child = command.spawn()?;
-        let group = Group(pid(&child).filter(|_| has_group));
+        let group = Group(if has_group { pid(&child) } else { None });
         Ok((child, group))
     }
 

@@ -5,7 +5,7 @@
 
 use super::locked_file::{LockedFile, try_lock};
 use super::process::{End, Program, Role};
-use super::signals::Stops;
+use super::signals::StopSignals;
 use anyhow::{Context, bail};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct Runner {
-    stops: Stops,
+    stops: StopSignals,
     is_stopping: bool,
     has_killed: bool,
     time_limit: Option<Duration>,
@@ -37,11 +37,11 @@ impl Runner {
     /// Creates a runner. Commands for the same `file` never run concurrently, even across restarts.
     pub(crate) fn new(file: Option<&LockedFile>, timeout_ms: Option<u64>) -> anyhow::Result<Self> {
         Ok(Self {
-            stops: Stops::new()?,
+            stops: StopSignals::new()?,
             is_stopping: false,
             has_killed: false,
             time_limit: timeout_ms.map(Duration::from_millis),
-            lock: file.map(|file| file.helper("running")),
+            lock: file.map(|file| file.hidden_sibling("running")),
         })
     }
 
@@ -82,7 +82,10 @@ impl Runner {
                 self.stops.next().await;
             }
         };
-        let end = program.run(Role::Action { input }, self.time_limit, forced_stop).await.map(|it| it.end);
+        let end = program
+            .run(Role::Action { input }, self.time_limit, forced_stop)
+            .await
+            .map(|finished| finished.end);
         // A daemon started by the command would hold the inherited lock indefinitely, so the next command locks
         // a new file. After a kill the file stays, and the next command waits for any surviving process.
         if let (Ok(End::Exited(_)) | Err(_), Some(path)) = (&end, &self.lock) {
@@ -117,7 +120,7 @@ pub(crate) fn backoff(last: Duration) -> Duration {
 }
 
 /// Sleeps until `at`, or forever if `at` is `None`.
-pub(crate) async fn alarm(at: Option<Instant>) {
+pub(crate) async fn sleep_until_some(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,
         None => std::future::pending().await,

@@ -13,14 +13,14 @@ pub(crate) enum Termination {
 
 /// A stream of requests to stop: Ctrl-C, SIGTERM, and the SIGHUP of a terminal that has closed. Any other SIGHUP
 /// is left to [`Hangups`], and does not end the process.
-pub(crate) struct Stops {
+pub(crate) struct StopSignals {
     terminations: Terminations,
     hangups: Hangups,
     /// Whether stdin, stdout and stderr are terminals. Under `nohup`, none is.
     terminals: [bool; 3],
 }
 
-impl Stops {
+impl StopSignals {
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self { terminals: terminals(), terminations: Terminations::new()?, hangups: Hangups::new()? })
     }
@@ -44,7 +44,7 @@ fn terminals() -> [bool; 3] {
 
 /// Waits for a request to stop.
 pub(crate) async fn termination() {
-    match Stops::new() {
+    match StopSignals::new() {
         Ok(mut stops) => stops.next().await,
         Err(_) => std::future::pending().await,
     }
@@ -54,7 +54,7 @@ pub(crate) async fn termination() {
 /// waits for the request, because the main thread blocks while the reader of its output is stalled.
 pub(crate) fn exit_on_termination() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let mut stops = runtime.block_on(async { Stops::new() })?;
+    let mut stops = runtime.block_on(async { StopSignals::new() })?;
     std::thread::Builder::new().spawn(move || {
         runtime.block_on(stops.next());
         std::process::exit(0)

@@ -37,7 +37,7 @@ pub(super) struct Record {
 impl Record {
     /// Returns the record of a run in progress. It matches no value, because a failed or interrupted run may
     /// have had partial effects and must be repeated.
-    pub(super) fn begun(kind: Kind) -> Self {
+    pub(super) fn in_progress(kind: Kind) -> Self {
         Self { kind, done: None }
     }
 
@@ -53,7 +53,7 @@ pub(super) struct Journal {
     is_new: bool,
     /// Number of lines that can be appended before the file is rewritten. It starts at zero because an
     /// existing file may end in a partial line.
-    room: usize,
+    appends_left: usize,
 }
 
 impl Journal {
@@ -66,7 +66,13 @@ impl Journal {
             records = parse(prefix, &bytes).map_err(refuse)?;
         }
         let is_new = records.is_none();
-        Ok(Self { prefix: prefix.to_owned(), records: records.unwrap_or_default(), file, is_new, room: 0 })
+        Ok(Self {
+            prefix: prefix.to_owned(),
+            records: records.unwrap_or_default(),
+            file,
+            is_new,
+            appends_left: 0,
+        })
     }
 
     /// Returns `true` if there was no saved state to resume from.
@@ -88,7 +94,7 @@ impl Journal {
         self.save(None)
     }
 
-    pub(super) fn note(&mut self, key: &str, record: Option<Record>) -> anyhow::Result<()> {
+    pub(super) fn set_record(&mut self, key: &str, record: Option<Record>) -> anyhow::Result<()> {
         let line = line(&(key, &record));
         put(&mut self.records, key.to_owned(), record);
         self.save(Some(&line))
@@ -98,13 +104,13 @@ impl Journal {
     /// compaction is due or appending fails.
     fn save(&mut self, new: Option<&str>) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
-        if self.room > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
-            self.room -= 1;
+        if self.appends_left > 0 && new.is_some_and(|line| append(file, line).is_ok()) {
+            self.appends_left -= 1;
             return Ok(());
         }
         let mut text = line(&Header { rumormill_watch: FORMAT, prefix: self.prefix.clone() });
         text.extend(self.records.iter().map(|record| line(&record)));
-        self.room = self.records.len() + SLACK_LINES;
+        self.appends_left = self.records.len() + SLACK_LINES;
         let written = file.draft(&text, None, PRIVATE).and_then(|draft| draft.replace(file.path()));
         written.with_context(|| format!("failed to write {}", file.path().display()))
     }
@@ -159,7 +165,9 @@ mod tests {
             Journal::open("", Some(LockedFile::take(&path).expect("lock file"))).expect("open journal");
         assert!(journal.record("old").is_some());
         for run in 0..20 {
-            journal.note("key", (run % 2 == 0).then(|| Record::begun(Kind::Register))).expect("record run");
+            journal
+                .set_record("key", (run % 2 == 0).then(|| Record::in_progress(Kind::Register)))
+                .expect("record run");
             let text = fs::read_to_string(&path).expect("read file");
             assert_eq!(parse("", text.as_bytes()).expect("valid").as_ref(), Some(&journal.records));
             assert!(text.lines().count() <= 5 + SLACK_LINES, "{text}");

@@ -8,10 +8,10 @@ mod queue;
 
 use super::subscription::{self, Mirror, Update};
 use crate::args::WatchArgs;
-use crate::commands::connect::plain;
+use crate::commands::connect::plain_text;
 use crate::support::locked_file::LockedFile;
 use crate::support::process::Program;
-use crate::support::runner::{Runner, alarm, backoff};
+use crate::support::runner::{Runner, backoff, sleep_until_some};
 use journal::{Journal, Record};
 use queue::Queue;
 use rumormill_api::exact::EntryView;
@@ -78,7 +78,7 @@ async fn next_job(watcher: &RefCell<Watcher>, changed: &Notify) -> anyhow::Resul
         let deadline = watcher.borrow().queue.deadline();
         tokio::select! {
             () = changed.notified() => {}
-            () = alarm(deadline) => {}
+            () = sleep_until_some(deadline) => {}
         }
     }
 }
@@ -129,7 +129,7 @@ impl Watcher {
             let last = self.journal.record(&key).cloned();
             if wanted != last {
                 let kind = wanted.or(last).expect("records that differ cannot both be `None`").kind;
-                self.journal.note(&key, Some(Record::begun(kind)))?;
+                self.journal.set_record(&key, Some(Record::in_progress(kind)))?;
                 return Ok(Some(Job { entry: self.mirror.entry(&key).cloned(), key, kind, pause }));
             }
         }
@@ -138,7 +138,7 @@ impl Watcher {
 
     fn finish(&mut self, job: Job, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         let Err(error) = outcome else {
-            return self.journal.note(&job.key, job.entry.as_ref().map(Record::done));
+            return self.journal.set_record(&job.key, job.entry.as_ref().map(Record::done));
         };
         let pause = backoff(job.pause);
         warn!(target: "rumormill::exec", key = job.key, "{error:#}; retrying in {pause:?}");
@@ -164,7 +164,7 @@ impl Job {
         let command = &mut program.command;
         command.env(event, if self.entry.is_some() { "change" } else { "gone" });
         command.env(key, &self.key).env(kind, self.kind.to_string());
-        match self.entry.as_ref().map(|entry| plain(&entry.value)) {
+        match self.entry.as_ref().map(|entry| plain_text(&entry.value)) {
             Some(text) if text.len() <= VARIABLE_BYTES_MAX && !text.contains('\0') => {
                 command.env(value, text)
             }

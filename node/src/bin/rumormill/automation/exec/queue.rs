@@ -8,12 +8,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The time at which a key is due, and a sequence number that breaks ties.
-type Turn = (Instant, u64);
+type Position = (Instant, u64);
 
 #[derive(Default)]
 pub(super) struct Queue {
-    waiting: BTreeMap<Turn, (String, Duration)>,
-    turns: HashMap<String, Turn>,
+    waiting: BTreeMap<Position, (String, Duration)>,
+    positions: HashMap<String, Position>,
     sequence: u64,
 }
 
@@ -21,20 +21,20 @@ impl Queue {
     /// Schedules `key` for `now + pause`, unless it is already scheduled earlier.
     pub(super) fn push(&mut self, key: &str, pause: Duration, now: Instant) {
         self.sequence += 1;
-        let turn = (now + pause, self.sequence);
-        if self.turns.get(key).is_some_and(|old| *old < turn) {
+        let position = (now + pause, self.sequence);
+        if self.positions.get(key).is_some_and(|old| *old < position) {
             return;
         }
-        if let Some(old) = self.turns.insert(key.to_owned(), turn) {
+        if let Some(old) = self.positions.insert(key.to_owned(), position) {
             self.waiting.remove(&old);
         }
-        self.waiting.insert(turn, (key.to_owned(), pause));
+        self.waiting.insert(position, (key.to_owned(), pause));
     }
 
     /// Removes and returns the key that has been due the longest, with the delay that it was scheduled with.
     pub(super) fn pop(&mut self, now: Instant) -> Option<(String, Duration)> {
         let (key, pause) = self.waiting.first_entry().filter(|first| first.key().0 <= now)?.remove();
-        self.turns.remove(&key);
+        self.positions.remove(&key);
         Some((key, pause))
     }
 

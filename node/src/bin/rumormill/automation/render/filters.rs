@@ -1,6 +1,6 @@
 //! Converts template values to text. The built-in filters are wrapped, so that none of them drops a missing key.
 
-use super::number::Long;
+use super::number::LongNumber;
 use minijinja::value::{Kwargs, Rest, StringInput, ValueKind, ValueOrKwargs};
 use minijinja::{Environment, Error, ErrorKind, State, Value, escape_formatter, filters};
 use std::hash::{BuildHasher, RandomState};
@@ -30,7 +30,7 @@ const TEXT: [&str; 17] = [
 /// Filters that reduce a list to one value, which would be wrong without one of its items.
 const AGGREGATE: [&str; 3] = ["max", "min", "sum"];
 
-/// Filters that calculate with a number, and so round a [`Long`] to a float.
+/// Filters that calculate with a number, and so round a [`LongNumber`] to a float.
 const NUMERIC: [&str; 4] = ["abs", "float", "int", "round"];
 
 /// Filters that rearrange a collection. It may contain missing keys, which `select` or `default` can still remove.
@@ -40,7 +40,7 @@ const COLLECTION: [&str; 9] =
 /// An environment with the original filters.
 static BUILT_IN: LazyLock<Environment<'static>> = LazyLock::new(Environment::new);
 
-/// A prefix that marks a [`Long`] while it is serialised as a string. It is random, so no stored string has it.
+/// A prefix that marks a [`LongNumber`] while it is serialised as a string. It is random, so no stored string has it.
 static MARK: LazyLock<String> = LazyLock::new(|| format!("long{:016x}", RandomState::new().hash_one(())));
 
 pub(super) fn install(environment: &mut Environment<'_>) {
@@ -59,13 +59,13 @@ pub(super) fn install(environment: &mut Environment<'_>) {
     });
     for name in [&TEXT[..], &AGGREGATE, &NUMERIC, &COLLECTION].concat() {
         environment.add_filter(name, move |state: &State, arguments: Rest<ValueOrKwargs>| {
-            checked(name, state, arguments.into_values())
+            apply_checked(name, state, arguments.into_values())
         });
     }
 }
 
 /// Applies the built-in filter `name` after checking its arguments, the first of which is its input.
-fn checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value, Error> {
+fn apply_checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value, Error> {
     let mut built_in = BUILT_IN.empty_state();
     if name == "join" {
         select_attribute(&mut built_in, &mut arguments)?;
@@ -76,16 +76,18 @@ fn checked(name: &str, state: &State, mut arguments: Vec<Value>) -> Result<Value
         } else {
             require_defined(state, argument)?;
         }
-        if let Some(long) = argument.downcast_object::<Long>().filter(|_| NUMERIC.contains(&name)) {
-            *argument = match long.text.as_deref().filter(|_| name == "int").and_then(integer_part) {
-                Some(integer) => integer.into(),
-                None => long.float.into(),
+        if NUMERIC.contains(&name)
+            && let Some(long) = argument.downcast_object::<LongNumber>()
+        {
+            *argument = match long.text.as_deref().and_then(integer_part) {
+                Some(integer) if name == "int" => integer.into(),
+                _ => long.float.into(),
             };
         }
     }
     // The built-in filter would return the nearest integer that fits.
-    let is_too_large = |it: &Value| {
-        !it.is_integer() && f64::try_from(it.clone()).is_ok_and(|it| it.abs() >= i128::MAX as f64)
+    let is_too_large = |value: &Value| {
+        !value.is_integer() && f64::try_from(value.clone()).is_ok_and(|float| float.abs() >= i128::MAX as f64)
     };
     if name == "int" && arguments.first().is_some_and(is_too_large) {
         return Err(Error::new(
@@ -114,7 +116,7 @@ fn select_attribute(state: &mut State, arguments: &mut Vec<Value>) -> Result<(),
     if arguments.get(2).is_some_and(|third| !third.is_kwargs()) {
         attribute = Some(arguments.remove(2));
     }
-    if let Some(attribute) = attribute.filter(|it| !it.is_none()) {
+    if let Some(attribute) = attribute.filter(|value| !value.is_none()) {
         let options = Kwargs::from_iter([("attribute", attribute)]);
         if !arguments[0].is_undefined() {
             arguments[0] = state.apply_filter("map", &[arguments[0].clone(), options.into()])?;
@@ -145,7 +147,7 @@ fn require_complete(state: &State, value: &Value) -> Result<(), Error> {
 /// Returns the JSON text of a value that prints as JSON, or `None` for other values, such as strings.
 fn as_json(value: &Value) -> Result<Option<String>, Error> {
     use ValueKind::{Bool, Iterable, Map, Plain, Seq};
-    if value.downcast_object_ref::<Long>().is_some()
+    if value.downcast_object_ref::<LongNumber>().is_some()
         || !(value.is_none() || matches!(value.kind(), Bool | Iterable | Map | Plain | Seq))
     {
         return Ok(None);
@@ -153,16 +155,16 @@ fn as_json(value: &Value) -> Result<Option<String>, Error> {
     Ok(serde_json::to_string(&marked(value)?).ok().map(|json| unmarked(&json)))
 }
 
-/// Prepares a value for serialisation by replacing each [`Long`] with a marked string.
+/// Prepares a value for serialisation by replacing each [`LongNumber`] with a marked string.
 ///
 /// Rejects values that JSON would misrepresent: an undefined value would become `null`, and a function would become
 /// its Rust name.
 fn marked(value: &Value) -> Result<Value, Error> {
     match value.kind() {
         ValueKind::Undefined => Err(ErrorKind::UndefinedError.into()),
-        ValueKind::Plain => match value.downcast_object_ref::<Long>() {
-            Some(Long { text: Some(text), .. }) => Ok(format!("{}{text}", *MARK).into()),
-            Some(Long { float, .. }) => Ok((*float).into()),
+        ValueKind::Plain => match value.downcast_object_ref::<LongNumber>() {
+            Some(LongNumber { text: Some(text), .. }) => Ok(format!("{}{text}", *MARK).into()),
+            Some(LongNumber { float, .. }) => Ok((*float).into()),
             None => Err(Error::new(
                 ErrorKind::InvalidOperation,
                 "cannot print a function; add parentheses to call it",

@@ -15,7 +15,7 @@ use crate::commands::connect::{client, explain};
 use crate::support::exit::Exit;
 use crate::support::locked_file::LockedFile;
 use crate::support::output::print;
-use crate::support::runner::{Runner, alarm, backoff};
+use crate::support::runner::{Runner, backoff, sleep_until_some};
 use crate::support::signals::Hangups;
 use sources::Sources;
 use std::path::Path;
@@ -47,7 +47,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
         let _ready = client(&args.target)?.readiness().await.map_err(explain)?;
     }
     if is_stdout {
-        return print(&sources.complete(|| template.render()).await??);
+        return print(&sources.load_and_render(|| template.render()).await??);
     }
     let file = LockedFile::take(&args.out)?;
     let mut runner = Runner::new(Some(&file), args.command_timeout_ms)?;
@@ -81,7 +81,7 @@ pub(crate) async fn run(args: &RenderArgs) -> anyhow::Result<()> {
             sleep(INTERVAL_MIN).await;
             tokio::select! {
                 changed = sources.changed() => return changed,
-                () = alarm(retry) => {}
+                () = sleep_until_some(retry) => {}
                 () = hangups.next() => reload(&mut template, args, &sources),
             }
             Ok(())
@@ -104,7 +104,7 @@ async fn render(
         tokio::select! {
             biased;
             () = hangups.next() => reload(template, args, sources),
-            rendered = sources.complete(|| template.render()) => return rendered,
+            rendered = sources.load_and_render(|| template.render()) => return rendered,
         }
     }
 }
@@ -112,7 +112,7 @@ async fn render(
 /// Reads the template again, and keeps the previous one if that fails.
 fn reload(template: &mut Template, args: &RenderArgs, sources: &Sources) {
     // A pipe or a terminal cannot be read twice.
-    if args.template == Path::new("-") || args.template.metadata().is_ok_and(|it| !it.is_file()) {
+    if args.template == Path::new("-") || args.template.metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return;
     }
     match Template::read(&args.template, sources.data()) {

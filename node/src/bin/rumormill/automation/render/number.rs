@@ -1,6 +1,6 @@
 //! Converts stored JSON to template values without losing digits.
 //!
-//! The template engine has 128-bit integers and 64-bit floats. Any other number becomes a [`Long`], which prints
+//! The template engine has 128-bit integers and 64-bit floats. Any other number becomes a [`LongNumber`], which prints
 //! as it was stored.
 
 use minijinja::Value;
@@ -15,13 +15,13 @@ const DEPTH_MAX: usize = 128;
 
 /// A number with digits that a float would not print.
 #[derive(Debug)]
-pub(super) struct Long {
+pub(super) struct LongNumber {
     /// The stored text, or `None` to print the number like its nearest float.
     pub(super) text: Option<String>,
     pub(super) float: f64,
 }
 
-impl Object for Long {
+impl Object for LongNumber {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
         ObjectRepr::Plain
     }
@@ -38,13 +38,13 @@ impl Object for Long {
     }
 }
 
-/// Converts `json`, calling `long` for each number that needs a [`Long`]. A value that is nested too deeply, or that
+/// Converts `json`, calling `long` for each number that needs a [`LongNumber`]. A value that is nested too deeply, or that
 /// contains invalid Unicode, is returned as its JSON text.
-pub(super) fn parse(json: &RawValue, long: &mut impl FnMut(Long) -> Value) -> Value {
+pub(super) fn parse(json: &RawValue, long: &mut impl FnMut(LongNumber) -> Value) -> Value {
     convert(json.get(), DEPTH_MAX, long).unwrap_or_else(|| json.get().into())
 }
 
-fn convert(text: &str, depth: usize, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
+fn convert(text: &str, depth: usize, long: &mut impl FnMut(LongNumber) -> Value) -> Option<Value> {
     match text.bytes().next()? {
         b'[' => {
             let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
@@ -67,7 +67,7 @@ fn convert(text: &str, depth: usize, long: &mut impl FnMut(Long) -> Value) -> Op
     }
 }
 
-fn number(text: &str, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
+fn number(text: &str, long: &mut impl FnMut(LongNumber) -> Value) -> Option<Value> {
     let integer = (text.parse::<i64>().map(Value::from))
         .or_else(|_| text.parse::<u64>().map(Value::from))
         .or_else(|_| text.parse::<i128>().map(Value::from))
@@ -78,7 +78,7 @@ fn number(text: &str, long: &mut impl FnMut(Long) -> Value) -> Option<Value> {
     let float: f64 = text.parse().ok()?;
     let value = Value::from(float);
     let is_exact = text.contains(['.', 'e', 'E']) && digits(&value.to_string()).starts_with(&digits(text));
-    Some(if is_exact { value } else { long(Long { text: Some(text.to_owned()), float }) })
+    Some(if is_exact { value } else { long(LongNumber { text: Some(text.to_owned()), float }) })
 }
 
 /// Returns the digits of a number without its exponent and its leading zeros.

@@ -32,13 +32,13 @@ pub(super) async fn replace(
     let cannot_write = || format!("failed to write {out}");
     // The check command may need the extension to detect the format. Without a check, omit it so that
     // programs that scan the directory do not pick up the temporary file.
-    let extension = args.out.extension().filter(|_| args.check.is_some());
+    let extension = if args.check.is_some() { args.out.extension() } else { None };
     let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
     if let Some(check) = &args.check {
         let checked = runner.run(Program::new(&with_path(check, draft.path())), text).await;
         checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
     }
-    let marker = file.helper(PENDING);
+    let marker = file.hidden_sibling(PENDING);
     let is_marked_here = !args.exec.is_empty() && !marker.exists();
     if is_marked_here {
         fs::write(&marker, "").with_context(cannot_write)?;
@@ -70,7 +70,7 @@ pub(super) async fn run_pending(
     args: &RenderArgs,
     runner: &mut Runner,
 ) -> anyhow::Result<()> {
-    let marker = file.helper(PENDING);
+    let marker = file.hidden_sibling(PENDING);
     if args.exec.is_empty() || !marker.exists() {
         return Ok(());
     }

@@ -18,7 +18,7 @@ const WATCHES_MAX: usize = 16;
 /// State that the watch tasks write and the template reads. Everything runs on one thread, so the state
 /// cannot change during a render.
 #[derive(Clone, Default)]
-pub(super) struct Shared {
+pub(super) struct SharedData {
     data: Arc<Mutex<Data>>,
     changed: Arc<Notify>,
 }
@@ -38,7 +38,7 @@ struct Reads {
     is_incomplete: bool,
 }
 
-impl Shared {
+impl SharedData {
     pub(super) fn lock(&self) -> MutexGuard<'_, Data> {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -52,7 +52,7 @@ impl Shared {
 impl Data {
     /// Records a read of `prefix` and returns a mirror that covers it, or `None` if none is loaded yet.
     pub(super) fn keys(&mut self, prefix: &str) -> Option<&Mirror> {
-        let found = self.mirrors.iter().find(|(followed, _)| prefix.starts_with(*followed));
+        let found = self.mirrors.iter().find(|(watched, _)| prefix.starts_with(*watched));
         self.reads.prefixes.insert(prefix.to_owned());
         self.reads.is_incomplete |= found.is_none();
         found.map(|(_, mirror)| mirror)
@@ -68,47 +68,47 @@ impl Data {
 
 pub(super) struct Sources {
     target: Target,
-    data: Shared,
-    followers: JoinSet<anyhow::Error>,
+    data: SharedData,
+    watch_tasks: JoinSet<anyhow::Error>,
     watches: BTreeMap<String, AbortHandle>,
-    follows_cluster: bool,
+    watches_cluster: bool,
 }
 
 impl Sources {
     pub(super) fn new(target: &Target) -> Self {
         Self {
             target: target.clone(),
-            data: Shared::default(),
-            followers: JoinSet::new(),
+            data: SharedData::default(),
+            watch_tasks: JoinSet::new(),
             watches: BTreeMap::new(),
-            follows_cluster: false,
+            watches_cluster: false,
         }
     }
 
-    pub(super) fn data(&self) -> &Shared {
+    pub(super) fn data(&self) -> &SharedData {
         &self.data
     }
 
     /// Calls `render` repeatedly, loading missing data in between, until it reads only loaded data.
-    pub(super) async fn complete<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
+    pub(super) async fn load_and_render<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
         loop {
             let rendered = render();
             let Reads { mut prefixes, has_cluster, is_incomplete } =
                 std::mem::take(&mut self.data.lock().reads);
-            let followed = self.watches.keys().cloned();
+            let watched = self.watches.keys().cloned();
             if !is_incomplete {
-                self.follow_keys(
-                    followed.filter(|it| prefixes.iter().any(|read| read.starts_with(it))).collect(),
+                self.watch_prefixes(
+                    watched.filter(|prefix| prefixes.iter().any(|read| read.starts_with(prefix))).collect(),
                 );
                 return Ok(rendered);
             }
-            prefixes.extend(followed);
-            self.follow_keys(cover(&prefixes, WATCHES_MAX));
-            if has_cluster && !std::mem::replace(&mut self.follows_cluster, true) {
+            prefixes.extend(watched);
+            self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
+            if has_cluster && !std::mem::replace(&mut self.watches_cluster, true) {
                 let target = self.target.clone();
                 let data = self.data.clone();
                 let store = move |cluster| data.change(|data| data.cluster = Some(cluster));
-                self.followers.spawn(async move { subscription::cluster(&target, store).await });
+                self.watch_tasks.spawn(async move { subscription::cluster(&target, store).await });
             }
             self.changed().await?;
         }
@@ -119,7 +119,7 @@ impl Sources {
         loop {
             tokio::select! {
                 () = self.data.changed.notified() => return Ok(()),
-                Some(ended) = self.followers.join_next() => match ended {
+                Some(ended) = self.watch_tasks.join_next() => match ended {
                     Err(error) if error.is_cancelled() => {}
                     ended => return Err(ended?),
                 },
@@ -128,7 +128,7 @@ impl Sources {
     }
 
     /// Starts and stops watches so that exactly `prefixes` are watched.
-    fn follow_keys(&mut self, prefixes: Vec<String>) {
+    fn watch_prefixes(&mut self, prefixes: Vec<String>) {
         for (prefix, watch) in self.watches.extract_if(.., |prefix, _| !prefixes.contains(prefix)) {
             watch.abort();
             self.data.lock().mirrors.remove(&prefix);
@@ -137,7 +137,7 @@ impl Sources {
             let target = self.target.clone();
             let data = self.data.clone();
             self.watches.entry(prefix.clone()).or_insert_with(|| {
-                self.followers.spawn(async move {
+                self.watch_tasks.spawn(async move {
                     let store = |update| {
                         data.change(|data| data.mirrors.entry(prefix.clone()).or_default().apply(update))
                     };
@@ -148,17 +148,18 @@ impl Sources {
     }
 }
 
-/// Returns at most `most` prefixes such that every string in `wanted` starts with one of them. The strings
+/// Returns at most `count_max` prefixes such that every string in `wanted` starts with one of them. The strings
 /// are truncated to the greatest common length limit that achieves this.
-fn cover(wanted: &BTreeSet<String>, most: usize) -> Vec<String> {
+fn covering_prefixes(wanted: &BTreeSet<String>, count_max: usize) -> Vec<String> {
     let longest = wanted.iter().map(String::len).max().unwrap_or(0);
     let mut covers = (0..=longest).rev().map(|length| {
-        let mut cover: Vec<&str> = wanted.iter().map(|it| &it[..it.floor_char_boundary(length)]).collect();
+        let mut cover: Vec<&str> =
+            wanted.iter().map(|prefix| &prefix[..prefix.floor_char_boundary(length)]).collect();
         cover.sort_unstable();
         cover.dedup_by(|later, kept| later.starts_with(*kept));
         cover
     });
-    let cover = covers.find(|cover| cover.len() <= most).expect("the empty prefix covers every key");
+    let cover = covers.find(|cover| cover.len() <= count_max).expect("the empty prefix covers every key");
     cover.into_iter().map(str::to_owned).collect()
 }
 
@@ -169,8 +170,8 @@ mod tests {
     #[test]
     fn prefixes_are_shortened_only_above_the_limit() {
         let wanted = ["app/ä", "app/ö", "db/", "db/port"].map(str::to_owned).into();
-        assert_eq!(cover(&wanted, 3), ["app/ä", "app/ö", "db/"]);
-        assert_eq!(cover(&wanted, 2), ["app/", "db/"]);
-        assert_eq!(cover(&wanted, 1), [""]);
+        assert_eq!(covering_prefixes(&wanted, 3), ["app/ä", "app/ö", "db/"]);
+        assert_eq!(covering_prefixes(&wanted, 2), ["app/", "db/"]);
+        assert_eq!(covering_prefixes(&wanted, 1), [""]);
     }
 }

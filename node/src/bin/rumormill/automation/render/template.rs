@@ -6,8 +6,8 @@
 
 use super::filters;
 use super::missing::{self, Missing};
-use super::number::{self, Long};
-use super::sources::Shared;
+use super::number::{self, LongNumber};
+use super::sources::SharedData;
 use crate::support::exit::Exit;
 use crate::support::input;
 use minijinja::syntax::SyntaxConfig;
@@ -46,10 +46,10 @@ enum Mode {
     Native,
     /// A missing key is a [`Missing`] object.
     Missing(Arc<OnceLock<String>>),
-    /// A long number is a [`Long`] object that prints like a float. If the output is the same as in the first pass,
+    /// A long number is a [`LongNumber`] object that prints like a float. If the output is the same as in the first pass,
     /// then the template does not calculate with it or compare it, which objects do not support.
     Rounded,
-    /// A long number is a [`Long`] object that prints every digit.
+    /// A long number is a [`LongNumber`] object that prints every digit.
     Exact,
 }
 
@@ -68,7 +68,7 @@ struct SharedPass(Arc<Mutex<Pass>>);
 struct Warnings(Mutex<BTreeSet<String>>);
 
 impl Template {
-    pub(super) fn read(path: &Path, data: &Shared) -> anyhow::Result<Self> {
+    pub(super) fn read(path: &Path, data: &SharedData) -> anyhow::Result<Self> {
         let name = path.display().to_string();
         let source = input::read_verbatim(path).map_err(|why| Exit::usage(format!("{name}: {why}")))?;
         let mut environment = Environment::new();
@@ -119,7 +119,7 @@ impl Template {
         match (self.render_as(Mode::Missing(printed.clone())), printed.get()) {
             (Err(error), _) if missing::is_sliced(&error) => {
                 let line = error.line().unwrap_or_default();
-                Err(quoting_line(
+                Err(error_with_source_line(
                     &format!("undefined value: cannot slice a missing key (in {}:{line})", self.name),
                     &error,
                 ))
@@ -155,7 +155,7 @@ impl Pass {
             self.has_long_number = true;
             match self.mode {
                 Mode::Native | Mode::Missing(_) => long.float.into(),
-                Mode::Rounded => Value::from_object(Long { text: None, ..long }),
+                Mode::Rounded => Value::from_object(LongNumber { text: None, ..long }),
                 Mode::Exact => Value::from_object(long),
             }
         })
@@ -172,7 +172,7 @@ impl Pass {
     }
 }
 
-fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass: &SharedPass) {
+fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_pass: &SharedPass) {
     let data = shared.clone();
     let pass = shared_pass.clone();
     let warnings = Warnings::default();
@@ -192,22 +192,26 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
         if let Err(error) = Prefix::new(prefix) {
             warnings.log_once(&error.to_string());
         }
-        let (mut data, mut pass) = (data.lock(), pass.lock());
+        let mut data = data.lock();
+        let mut pass = pass.lock();
         let entries = data.keys(prefix).into_iter().flat_map(|keys| keys.entries(prefix));
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
     });
     let data = shared.clone();
     environment.add_function("service", move |name: &str| {
-        cluster(&data, |it| select(name, it).iter().map(instance).collect())
+        cluster(&data, |catalog| select(name, catalog).iter().map(instance).collect())
     });
     let data = shared.clone();
-    environment
-        .add_function("services", move || cluster(&data, |it| it.instances.iter().map(instance).collect()));
+    environment.add_function("services", move || {
+        cluster(&data, |catalog| catalog.instances.iter().map(instance).collect())
+    });
     let data = shared.clone();
-    environment.add_function("members", move || cluster(&data, |it| it.members.iter().map(member).collect()));
+    environment.add_function("members", move || {
+        cluster(&data, |catalog| catalog.members.iter().map(member).collect())
+    });
     let data = shared.clone();
     environment.add_function("node", move || {
-        cluster(&data, |it| it.members.iter().find(|member| member.is_self).map(member).into())
+        cluster(&data, |catalog| catalog.members.iter().find(|member| member.is_self).map(member).into())
     });
     environment.add_function("range", |state: &mut State, arguments: Rest<Value>| {
         arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
@@ -217,11 +221,11 @@ fn add_functions(environment: &mut Environment<'_>, shared: &Shared, shared_pass
     environment.add_function("owners", move |state: &State, arguments: Rest<Value>| {
         arguments.iter().try_for_each(|argument| filters::require_defined(state, argument))?;
         let (key, count): (&str, Option<usize>) = from_args(&arguments)?;
-        Ok::<_, Error>(cluster(&data, |it| json!(owners(key, count.unwrap_or(1), &it.members))))
+        Ok::<_, Error>(cluster(&data, |catalog| json!(owners(key, count.unwrap_or(1), &catalog.members))))
     });
 }
 
-fn cluster(data: &Shared, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Value {
+fn cluster(data: &SharedData, read: impl FnOnce(&Catalog) -> serde_json::Value) -> Value {
     data.lock().cluster().map_or(Value::UNDEFINED, |cluster| Serde(read(cluster)).into())
 }
 
@@ -249,12 +253,12 @@ fn member(member: &MemberView) -> serde_json::Value {
 }
 
 fn template_error(error: Error) -> anyhow::Error {
-    quoting_line(&error, &error)
+    error_with_source_line(&error, &error)
 }
 
 /// Returns a usage error with `message` that quotes the source line of `error`. Variable values are omitted because
 /// they may be secret.
-fn quoting_line(message: &impl std::fmt::Display, error: &Error) -> anyhow::Error {
+fn error_with_source_line(message: &impl std::fmt::Display, error: &Error) -> anyhow::Error {
     let place = error.template_source().zip(error.line());
     match place.and_then(|(source, line)| source.lines().nth(line.saturating_sub(1))) {
         Some(line) => Exit::usage(format!("{message}: {}", line.trim())),

@@ -33,7 +33,7 @@ impl Line {
 }
 
 /// Parses a backup. Accepts JSON Lines, pretty-printed objects, or a single array.
-pub(super) fn parsed(text: &str) -> Result<Vec<Line>, String> {
+pub(super) fn parse_backup(text: &str) -> Result<Vec<Line>, String> {
     let mut lines = Vec::new();
     let mut errors = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Json>();
@@ -55,7 +55,7 @@ pub(super) fn parsed(text: &str) -> Result<Vec<Line>, String> {
             match serde_json::from_str::<Line>(key.0.get())
                 // serde reports the position within the entry, not within the file.
                 .map_err(|error| error.to_string().split(" at line").next().unwrap_or_default().to_owned())
-                .and_then(checked)
+                .and_then(validate_line)
             {
                 Ok(line) => lines.push(line),
                 Err(why) => errors.push(format!("line {number} is not a valid backup entry: {why}")),
@@ -81,7 +81,7 @@ pub(super) fn sum(value: &Json) -> Option<i64> {
 }
 
 /// Validates an entry and normalises its value, so that it compares equal to the node's encoding.
-fn checked(mut line: Line) -> Result<Line, String> {
+fn validate_line(mut line: Line) -> Result<Line, String> {
     Key::new(&line.key).map_err(|error| error.to_string())?;
     if line.key.starts_with(OWN_PREFIX) && line.revoked_token().is_none() {
         return Err(format!("'{}' is a reserved key", line.key));
@@ -124,9 +124,9 @@ mod tests {
             "{\n  \"key\": \"a\",\n  \"kind\": \"register\",\n  \"value\": 1\n}\n{\"key\":\"b\",\"kind\":\"register\",\"value\":1}",
             "[{\"key\":\"a\",\"kind\":\"register\",\"value\":1}, {\"key\":\"b\",\"kind\":\"register\",\"value\":1}]",
         ] {
-            assert_eq!(parsed(text), Ok(expected.clone()), "{text}");
+            assert_eq!(parse_backup(text), Ok(expected.clone()), "{text}");
         }
-        assert_eq!(parsed("\n"), Ok(Vec::new()));
+        assert_eq!(parse_backup("\n"), Ok(Vec::new()));
     }
 
     #[test]
@@ -146,7 +146,7 @@ mod tests {
             ("{}\n{}\n{}", "line 1 is not a valid backup entry: missing field `key`; line 2"),
             ("{\"key\":\"a\",\n\"kind\"", "the entry at line 1 is not valid JSON"),
         ] {
-            let error = parsed(text).expect_err(text);
+            let error = parse_backup(text).expect_err(text);
             assert!(error.contains(expected), "{text}: {error}");
         }
     }

@@ -35,7 +35,7 @@ pub(super) async fn one(key: &str, target: &Target) -> anyhow::Result<()> {
 
 pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -> anyhow::Result<()> {
     let client = client(target)?;
-    let keys = names(&client, prefix, force).await?;
+    let keys = list_keys(&client, prefix, force).await?;
     if !keys.is_empty() && !yes {
         keys.iter().take(SHOWN_MAX).for_each(|key| eprintln!("  {key}"));
         if keys.len() > SHOWN_MAX {
@@ -67,7 +67,7 @@ pub(super) async fn all(prefix: &str, yes: bool, force: bool, target: &Target) -
 }
 
 /// Returns the keys with the prefix, except the reserved ones.
-async fn names(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
+async fn list_keys(client: &Client, prefix: &str, force: bool) -> anyhow::Result<Vec<String>> {
     #[derive(Deserialize)]
     struct Named {
         key: String,
