@@ -7,6 +7,7 @@
 mod error;
 mod pool;
 mod requests;
+mod rollouts;
 mod watch;
 
 pub use error::ClientError;

@@ -102,6 +102,7 @@ fn run(args: Args) -> anyhow::Result<()> {
         Command::Maelstrom(args) => run_maelstrom(args),
         Command::History(args) => block_on(Threads::One, commands::history::history(args)),
         Command::Rollback(args) => block_on(Threads::One, commands::rollback::rollback(args)),
+        Command::Rollout(command) => block_on(Threads::One, commands::rollout::run(command)),
         Command::Keygen(args) => commands::keygen::run(args),
         Command::Token(args) => commands::token::run(args),
         Command::Dashboard(args) => block_on(Threads::One, commands::dashboard::run(args)),

@@ -217,6 +217,13 @@ pub(crate) struct WatchArgs {
     /// Record the processed values in this file, and resume from it after a restart
     #[arg(long, value_name = "FILE", requires = "exec", value_parser = parse::path_flag())]
     pub(crate) state: Option<PathBuf>,
+    /// Take part in the rollouts of this service: run the command with a staged value, and again with the stable value
+    /// if the rollout fails. Requires --state
+    #[arg(long, value_name = "SERVICE", requires = "state", value_parser = parse::service_name)]
+    pub(crate) staged: Option<String>,
+    /// If a crash left a staged value in use, run the command with the stable value. Then exit. No node is needed
+    #[arg(long, requires = "state")]
+    pub(crate) restore: bool,
     /// Kill the command if it runs for longer than this, and retry it [default: no limit]
     #[arg(long, value_name = "MS", requires = "exec", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) command_timeout_ms: Option<u64>,
@@ -257,6 +264,13 @@ pub(crate) struct RenderArgs {
     /// Render once and exit
     #[arg(long)]
     pub(crate) once: bool,
+    /// Take part in the rollouts of this service: render a staged value, and restore the stable output if the rollout
+    /// fails
+    #[arg(long, value_name = "SERVICE", conflicts_with = "once", value_parser = parse::service_name)]
+    pub(crate) staged: Option<String>,
+    /// If a crash left a staged value in the file, restore the stable output. Then exit. No node is needed
+    #[arg(long, conflicts_with = "once")]
+    pub(crate) restore: bool,
     /// Command, as one quoted string, that validates new output before it replaces the file. The path of a
     /// temporary file with the output is substituted for {}, or appended if there is no {}
     #[arg(long, value_name = "CMD", value_parser = parse::command)]
@@ -272,7 +286,7 @@ pub(crate) struct RenderArgs {
 }
 
 /// Validates a key before it is put into a URL path, because proxies normalise segments such as `..`.
-fn key(text: &str) -> Result<String, InvalidKey> {
+pub(super) fn key(text: &str) -> Result<String, InvalidKey> {
     Key::new(text).map(|key| key.as_str().to_owned())
 }
 

@@ -17,7 +17,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Node commands", &["demo", "run", "dashboard"]),
     (
         "Data commands",
-        &["get", "set", "del", "incr", "keys", "watch", "history", "rollback", "backup", "restore"],
+        &[
+            "get", "set", "del", "incr", "keys", "watch", "rollout", "history", "rollback", "backup",
+            "restore",
+        ],
     ),
     ("Service discovery commands", &["service", "render", "owners"]),
     ("Cluster commands", &["status", "members", "join", "leave", "forget", "report", "accept-loss"]),

@@ -109,11 +109,7 @@ impl FromStr for Time {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const UNITS: [(&str, u64); 5] =
-            [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-        let ago = UNITS
-            .iter()
-            .find_map(|(unit, ms)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(ms * 1_000));
+        let ago = super::parse::duration_ms(text).ok().and_then(|ms| ms.checked_mul(1_000));
         let at =
             || u64::try_from(OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp_nanos() / 1_000).ok();
         ago.map(Self::Ago)

@@ -6,6 +6,7 @@ mod help;
 mod history;
 mod key;
 pub(crate) mod parse;
+mod rollout;
 mod service;
 mod target;
 mod token;
@@ -13,6 +14,7 @@ mod token;
 pub(crate) use client::{BackupArgs, ClientCommand, OwnersArgs, RenderArgs, RestoreArgs, WatchArgs};
 pub(crate) use history::{HistoryArgs, RollbackArgs, Time, purged_prefix};
 pub(crate) use key::KeyArgs;
+pub(crate) use rollout::{RolloutCommand, StartArgs};
 pub(crate) use service::ServiceCommand;
 pub(crate) use target::Target;
 pub(crate) use token::TokenArgs;
@@ -81,6 +83,9 @@ pub(crate) enum Command {
     History(HistoryArgs),
     /// Restore an earlier version of a key, or an earlier state of a prefix
     Rollback(RollbackArgs),
+    /// Roll out a value in waves, and revert it automatically if a service fails
+    #[command(subcommand)]
+    Rollout(RolloutCommand),
     /// Generate a cluster key
     Keygen(KeygenArgs),
     /// Create an access token for a client that should not have the cluster key

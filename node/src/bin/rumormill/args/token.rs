@@ -1,6 +1,7 @@
 //! The arguments of `rumormill token`.
 
 use super::key::KeyArgs;
+use super::parse;
 use clap::Args as ClapArgs;
 use rumormill_api::Role;
 use rumormill_node::builder::DEFAULT_CLUSTER;
@@ -17,7 +18,7 @@ Roles (each includes the permissions of those above it):
            read the history, roll back
 
 A token with --prefix can read members and services, but cannot publish services, read /metrics or join as a browser client.
-Nodes older than 0.2.0 reject a token with --name or --prefix.
+Nodes older than 0.2.0 reject a token with --name or --prefix, and nodes older than 0.3.0 one with --staged.
 
 Examples:
   rumormill token --role read --for 30d
@@ -35,6 +36,9 @@ pub(crate) struct TokenArgs {
     /// a separator. The role must be read or write
     #[arg(long)]
     pub(crate) prefix: Vec<Prefix>,
+    /// Let a read token confirm and reject the staged values of this service, as `render --staged` does
+    #[arg(long, value_name = "SERVICE", value_parser = parse::service_name)]
+    pub(crate) staged: Option<String>,
     /// The token's lifetime, such as 30d, 12h or 15m; at most 365d
     #[arg(long = "for", value_name = "TIME", default_value = "1h", value_parser = lifetime)]
     pub(crate) lifetime: std::time::Duration,

@@ -1,8 +1,9 @@
 //! `rumormill watch --exec` and `rumormill render`: clients that act on changes.
 //!
 //! `subscription` supplies them with complete snapshots from a ready node, `support::runner` runs one command at a
-//! time, and `os::atomic_file` replaces files atomically.
+//! time, and `os::atomic_file` replaces files atomically. With `--staged`, `staged` adds the values of rollouts.
 
 pub(crate) mod exec;
 pub(crate) mod render;
+mod staged;
 pub(crate) mod subscription;

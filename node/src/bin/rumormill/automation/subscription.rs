@@ -17,7 +17,7 @@ use tokio::time::sleep;
 use tracing::warn;
 
 /// Delay between reconnection attempts, roughly the startup time of a node.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
+pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(250);
 
 /// A local copy of the keys under one prefix.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl Mirror {
         self.0.get(key)?.values().next().map(Box::as_ref)
     }
 
-    pub(crate) fn entries(&self, prefix: &str) -> impl Iterator<Item = &EntryView> {
+    pub(crate) fn entries<'a>(&'a self, prefix: &str) -> impl Iterator<Item = &'a EntryView> {
         let keys = self.0.range(prefix.to_owned()..).take_while(move |(key, _)| key.starts_with(prefix));
         keys.filter_map(|(key, _)| self.entry(key))
     }

@@ -4,7 +4,7 @@
 mod delete;
 mod incidents;
 
-use super::connect::{Method, client, explain, plain_text, preview, print_json};
+use super::connect::{Method, client, decode_entry, explain, plain_text, preview, print_json};
 use super::{backup, keyring, owners, service};
 use crate::args::{ClientCommand, Target, WatchArgs};
 use crate::automation::{exec, render, subscription};
@@ -53,12 +53,15 @@ pub(crate) async fn run(command: ClientCommand) -> anyhow::Result<()> {
         ClientCommand::Keys { prefix, target } => keys(&prefix, &target).await,
         ClientCommand::Get { key, no_newline, raw, target } => get(&key, no_newline, raw, &target).await,
         ClientCommand::Set { key, value, bytes: true, ttl_ms, target, .. } => {
-            let value =
-                if value == "-" { input::binary_value().map_err(Exit::usage)? } else { value.into_bytes() };
+            let value = if value == "-" {
+                input::binary_value(value.as_ref()).map_err(Exit::usage)?
+            } else {
+                value.into_bytes()
+            };
             set_bytes(&key, &value, ttl_ms, &target).await
         }
         ClientCommand::Set { key, value, value_json, ttl_ms, target, bytes: false } => {
-            let value = if value == "-" { input::value().map_err(Exit::usage)? } else { value };
+            let value = if value == "-" { input::value(value.as_ref()).map_err(Exit::usage)? } else { value };
             set(&key, &value, value_json, ttl_ms, &target).await
         }
         ClientCommand::Del { key: Some(key), target, .. } => delete::one(&key, &target).await,
@@ -140,7 +143,7 @@ async fn status(target: &Target) -> anyhow::Result<()> {
     ];
     let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
     let incidents = incidents::summary(&client, &status).await;
-    let rows = rows.chain(incidents.into_iter().map(|line| ("incident", line)));
+    let rows = incidents.into_iter().map(|line| ("incident", line)).chain(rows);
     print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
 }
 
@@ -294,13 +297,6 @@ async fn keys(prefix: &str, target: &Target) -> anyhow::Result<()> {
     };
     let rows = list.keys.iter().map(row).collect::<anyhow::Result<Vec<_>>>()?;
     print(&table(["KEY", "KIND", "VALUE", "AUTHOR"], &rows))
-}
-
-/// Returns an entry, and whether its value is binary.
-fn decode_entry(json: &Json) -> anyhow::Result<(EntryView, bool)> {
-    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
-    let entry = serde_json::from_str(json.0.get()).context("the node sent an invalid entry")?;
-    Ok((entry, serde_json::from_str::<EntryExtension>(json.0.get())?.binary))
 }
 
 /// Prints a response verbatim, including the fields that the released response types lack.

@@ -5,9 +5,9 @@ use crate::support::exit::Exit;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::{Context, anyhow, bail, ensure};
-use rumormill_api::ExtendedStatus;
-use rumormill_api::exact::Json;
+use rumormill_api::exact::{EntryView, Json};
 use rumormill_api::http::KeyPage;
+use rumormill_api::{EntryExtension, ExtendedStatus};
 use rumormill_node::SyncState;
 use rumormill_node::client::{ANSWER_BYTES_MAX, Client, ClientError, query_value};
 use serde::Serialize;
@@ -65,6 +65,23 @@ pub(crate) fn explain(error: ClientError) -> anyhow::Error {
         ClientError::Token => Exit::usage(format!("--token: {error}")),
         _ => error.into(),
     }
+}
+
+/// Like [`explain`], for the routes of rollouts, which older nodes lack.
+pub(crate) fn explain_rollout_error(error: ClientError) -> anyhow::Error {
+    match &error {
+        ClientError::Refused(problem) if problem.status == 404 && problem.kind != "/problems/no-rollout" => {
+            anyhow!("this node has no rollouts, because it runs a release before 0.3.0; upgrade it")
+        }
+        _ => explain(error),
+    }
+}
+
+/// Returns an entry, and whether its value is binary.
+pub(crate) fn decode_entry(json: &Json) -> anyhow::Result<(EntryView, bool)> {
+    // serde cannot flatten a struct that contains raw JSON, so the entry and its extension are decoded separately.
+    let entry = serde_json::from_str(json.0.get()).context("the node sent an invalid entry")?;
+    Ok((entry, serde_json::from_str::<EntryExtension>(json.0.get())?.binary))
 }
 
 /// Returns the token's scope if it hides some of the keys with the prefix.

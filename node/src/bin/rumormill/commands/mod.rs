@@ -6,6 +6,7 @@ mod backup;
 pub(crate) mod dashboard;
 pub(crate) mod history;
 pub(crate) mod rollback;
+pub(crate) mod rollout;
 pub(crate) mod keygen;
 mod keyring;
 mod owners;

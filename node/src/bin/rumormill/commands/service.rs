@@ -3,10 +3,13 @@
 use super::connect::{client, explain, print_json};
 use crate::args::ServiceCommand;
 use crate::support::output::{print, table};
-use rumormill_api::{InstanceBody, InstanceList, InstanceView};
+use rumormill_api::{InstanceBody, InstanceList, InstanceView, StatusView};
 use rumormill_core::Service;
-use rumormill_node::client::query_value;
+use rumormill_node::client::{Client, query_value};
 use std::io::{self, Write};
+
+const NO_ADDRESS: &str = "this node is outbound-only, so the instance has no address, and DNS and templates omit it; \
+                          add it again with --address";
 
 pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
     let (response, name, target) = match command {
@@ -31,7 +34,15 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             body.labels = (!label.is_empty()).then_some(label);
             body.persist = persist;
             body.checks = checks.bodies();
-            (client(&target)?.register(&body).await, Some(body.name), target)
+            let client = client(&target)?;
+            let mut response = client.register(&body).await;
+            if let Ok(list) = &mut response
+                && body.address.is_none()
+                && is_outbound_only(&client).await
+            {
+                list.warnings.push(NO_ADDRESS.to_owned());
+            }
+            (response, Some(body.name), target)
         }
         ServiceCommand::Remove { name: id, target } => {
             let client = client(&target)?;
@@ -77,6 +88,10 @@ pub(crate) async fn run(command: ServiceCommand) -> anyhow::Result<()> {
             .collect();
         table(["SERVICE", "NODE", "HEALTH", "ADDRESS", "PORT", "TAGS", "REASON"], &rows)
     })
+}
+
+async fn is_outbound_only(client: &Client) -> bool {
+    client.get::<StatusView>("status").await.is_ok_and(|status| status.address.is_none())
 }
 
 fn row(instance: InstanceView) -> [String; 8] {

@@ -7,6 +7,7 @@ use crate::support::exit::Exit;
 use crate::support::key_file;
 use crate::support::output::print;
 use anyhow::Context;
+use rumormill_api::Role;
 use rumormill_node::trust::Claims;
 
 pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
@@ -23,6 +24,14 @@ pub(crate) fn run(args: TokenArgs) -> anyhow::Result<()> {
     if !args.prefix.is_empty() {
         let prefixes = args.prefix.iter().map(ToString::to_string);
         claims = claims.scoped(prefixes).map_err(|why| Exit::usage(format!("--prefix: {why}")))?;
+    }
+    if let Some(service) = &args.staged {
+        if args.role != Role::Read {
+            return Err(Exit::usage(
+                "--staged requires --role read; write and admin tokens can stage any service",
+            ));
+        }
+        claims = claims.staging(service).map_err(|why| Exit::usage(format!("--staged: {why}")))?;
     }
     let found = key_file::find(args.key.key_file.as_deref())?;
     let (_, keys) = found.context(

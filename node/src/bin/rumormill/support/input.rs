@@ -20,10 +20,9 @@ fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     bytes.map_err(|error| format!("cannot be read ({error})"))
 }
 
-/// Reads a value from stdin and strips one trailing line ending, such as the one that `echo` appends.
-pub(crate) fn value() -> Result<String, String> {
-    let bytes = stdin().map_err(|error| format!("failed to read stdin: {error}"))?;
-    let mut text = decode_value(bytes)?;
+/// Reads a value and strips one trailing line ending, such as the one that `echo` appends.
+pub(crate) fn value(path: &Path) -> Result<String, String> {
+    let mut text = decode_value(read_up_to(path, u64::MAX)?, &name(path))?;
     if text.ends_with('\n') {
         text.pop();
         text.truncate(text.strip_suffix('\r').unwrap_or(&text).len());
@@ -31,28 +30,42 @@ pub(crate) fn value() -> Result<String, String> {
     Ok(text)
 }
 
-/// Reads a binary value from stdin. It stops after one byte too many, so that an endless input is rejected too.
-pub(crate) fn binary_value() -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    let read = io::stdin().lock().take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes);
-    if read.map_err(|error| format!("failed to read stdin: {error}"))? > VALUE_BYTES_MAX {
-        return Err(format!("stdin is too large: a value can have at most {VALUE_BYTES_MAX} bytes"));
+/// Reads a binary value. It stops after one byte too many, so that an endless input is rejected too.
+pub(crate) fn binary_value(path: &Path) -> Result<Vec<u8>, String> {
+    let bytes = read_up_to(path, VALUE_BYTES_MAX as u64 + 1)?;
+    if bytes.len() > VALUE_BYTES_MAX {
+        return Err(format!("{} is too large: a value can have at most {VALUE_BYTES_MAX} bytes", name(path)));
     }
     Ok(bytes)
 }
 
+fn read_up_to(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = if path == Path::new("-") {
+        io::stdin().lock().take(bytes_max).read_to_end(&mut bytes)
+    } else {
+        std::fs::File::open(path).and_then(|file| file.take(bytes_max).read_to_end(&mut bytes))
+    };
+    read.map_err(|error| format!("failed to read {}: {error}", name(path)))?;
+    Ok(bytes)
+}
+
+fn name(path: &Path) -> String {
+    if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
+}
+
 /// Decodes a value. A zero in the first two bytes indicates UTF-16 only if the result looks like text, because a
 /// wrong guess would store a different value.
-fn decode_value(bytes: Vec<u8>) -> Result<String, String> {
+fn decode_value(bytes: Vec<u8>, name: &str) -> Result<String, String> {
     let decoded =
-        decode_text(&bytes).map_err(|error| format!("stdin: {error}; to store binary data, pass --bytes"));
+        decode_text(&bytes).map_err(|error| format!("{name}: {error}; to store binary data, pass --bytes"));
     let is_text = |text: &String| {
         bytes.len().is_multiple_of(2) && text.chars().all(|c| c.is_whitespace() || !c.is_control())
     };
     if !bytes.iter().take(2).any(|byte| *byte == 0) || decoded.as_ref().is_ok_and(is_text) {
         return decoded;
     }
-    String::from_utf8(bytes).map_err(|_| "stdin is not text; pass --bytes to store a binary value".to_owned())
+    String::from_utf8(bytes).map_err(|_| format!("{name} is not text; pass --bytes to store a binary value"))
 }
 
 fn stdin() -> io::Result<Vec<u8>> {

@@ -9,6 +9,7 @@ pub(crate) mod logs;
 pub(crate) mod signals;
 pub(crate) mod locked_file;
 pub(crate) mod file_limit;
+mod transcript;
 pub(crate) mod process;
 pub(crate) mod runner;
 pub(crate) mod terminal;

@@ -71,9 +71,9 @@ fn format_table<const N: usize>(heading: [&str; N], rows: &[[String; N]], colour
 fn colour(word: &str) -> Style {
     let of = |colour: AnsiColor| colour.on_default();
     match word {
-        "alive" | "up" => of(AnsiColor::Green),
-        "joining" | "suspect" | "leaving" | "degraded" => of(AnsiColor::Yellow),
-        "down" => of(AnsiColor::Red),
+        "alive" | "up" | "passed" | "committed" => of(AnsiColor::Green),
+        "joining" | "suspect" | "leaving" | "degraded" | "started" | "running" => of(AnsiColor::Yellow),
+        "down" | "failed" => of(AnsiColor::Red),
         "left" => Style::new().dimmed(),
         _ => Style::new(),
     }

@@ -4,6 +4,7 @@
 //! started. It inherits the resource limits that this process was started with.
 
 use super::file_limit;
+use super::transcript::Transcript;
 use anyhow::Context;
 use std::ffi::OsStr;
 use std::future::pending;
@@ -33,7 +34,8 @@ pub(crate) enum Role<'a> {
     /// ends. If this process receives SIGKILL, a running check continues without its time limit.
     Probe { output_bytes_max: usize },
     /// A command that reads `input` and shares this process's output. It may leave a daemon running.
-    Action { input: &'a str },
+    /// With `keeps_output`, the output passes through this process, and its end is captured.
+    Action { input: &'a str, keeps_output: bool },
 }
 
 pub(crate) enum End {
@@ -44,7 +46,7 @@ pub(crate) enum End {
 
 pub(crate) struct Finished {
     pub(crate) end: End,
-    /// The captured part of stderr, followed by that of stdout.
+    /// The captured output. For a probe, stderr precedes stdout.
     pub(crate) output: String,
 }
 
@@ -67,7 +69,11 @@ impl Program {
         let (mut child, group) = self.spawn(role)?;
         let (input, bytes_max) = match role {
             Role::Probe { output_bytes_max } => ("", output_bytes_max),
-            Role::Action { input } => (input, 0),
+            Role::Action { input, .. } => (input, 0),
+        };
+        let transcript = match role {
+            Role::Action { keeps_output: true, .. } => Some(Transcript::start(&mut child)),
+            _ => None,
         };
         let stdin = child.stdin.take();
         let stdout = child.stdout.take();
@@ -99,7 +105,10 @@ impl Program {
                 } => end?,
             }
         };
-        let output = format!("{} {}", String::from_utf8_lossy(&err), String::from_utf8_lossy(&out));
+        let output = match transcript {
+            Some(transcript) => transcript.finish(OUTPUT_GRACE).await,
+            None => format!("{} {}", String::from_utf8_lossy(&err), String::from_utf8_lossy(&out)),
+        };
         Ok(Finished { end, output })
     }
 
@@ -112,8 +121,11 @@ impl Program {
                 command.env_remove("NOTIFY_SOCKET");
                 true
             }
-            Role::Action { .. } => {
+            Role::Action { keeps_output, .. } => {
                 command.stdin(Stdio::piped());
+                if keeps_output {
+                    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+                }
                 // Only the terminal's foreground group can prompt for a password. Ctrl-C reaches all its members.
                 !system::is_in_foreground()
             }

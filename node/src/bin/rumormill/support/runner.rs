@@ -4,11 +4,12 @@
 //! command and recording its result.
 
 use super::locked_file::{LockedFile, try_lock};
-use super::process::{End, Program, Role};
+use super::process::{End, Finished, Program, Role};
 use super::signals::StopSignals;
 use anyhow::{Context, bail};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::warn;
@@ -71,9 +72,25 @@ impl Runner {
         Ok(())
     }
 
-    /// Runs `program` with `input` on its stdin. Returns an error unless it exits with status 0.
-    pub(crate) async fn run(&mut self, program: Program, input: &str) -> anyhow::Result<()> {
-        let _lock = self.lock().await?;
+    /// Lets commands run again after a termination signal, so that the process can undo its changes before it exits.
+    pub(crate) fn begin_cleanup(&mut self) {
+        self.is_stopping = false;
+    }
+
+    /// Runs `program` with `input` on its stdin, and kills it if `cancel` completes. Returns an error unless it exits
+    /// with status 0. With `keeps_output`, the error contains the end of its output.
+    pub(crate) async fn run(
+        &mut self,
+        program: Program,
+        input: &str,
+        keeps_output: bool,
+        cancel: impl Future<Output = ()>,
+    ) -> anyhow::Result<()> {
+        let mut cancel = pin!(cancel);
+        let _lock = tokio::select! {
+            lock = self.lock() => lock?,
+            () = &mut cancel => bail!("'{}' was cancelled", program.name),
+        };
         let name = program.name.clone();
         let forced_stop = async {
             self.stops.next().await;
@@ -82,26 +99,33 @@ impl Runner {
                 self.stops.next().await;
             }
         };
-        let end = program
-            .run(Role::Action { input }, self.time_limit, forced_stop)
-            .await
-            .map(|finished| finished.end);
+        let kill = async {
+            tokio::select! {
+                () = forced_stop => self.has_killed = true,
+                () = cancel => {}
+            }
+        };
+        let finished = program.run(Role::Action { input, keeps_output }, self.time_limit, kill).await;
         // A daemon started by the command would hold the inherited lock indefinitely, so the next command locks
         // a new file. After a kill the file stays, and the next command waits for any surviving process.
-        if let (Ok(End::Exited(_)) | Err(_), Some(path)) = (&end, &self.lock) {
+        if let Some(path) = &self.lock
+            && matches!(finished, Ok(Finished { end: End::Exited(_), .. }) | Err(_))
+        {
             let _ = fs::remove_file(path);
         }
-        match end? {
-            End::Exited(status) if status.success() => Ok(()),
-            End::Exited(status) => bail!("'{name}' failed ({status})"),
+        let Finished { end, output } = finished?;
+        let failure = match end {
+            End::Exited(status) if status.success() => return Ok(()),
+            End::Exited(status) => format!("'{name}' failed ({status})"),
             End::TimedOut(limit) => {
-                bail!("'{name}' did not finish within {} ms and was killed", limit.as_millis())
+                format!("'{name}' did not finish within {} ms and was killed", limit.as_millis())
             }
-            End::Cancelled => {
-                self.has_killed = true;
-                bail!("'{name}' was killed")
-            }
+            End::Cancelled => format!("'{name}' was killed"),
+        };
+        if output.trim().is_empty() {
+            bail!(failure);
         }
+        bail!("{failure}: {output}")
     }
 
     /// Waits for the lock, if there is one, and lets the next child process inherit it.

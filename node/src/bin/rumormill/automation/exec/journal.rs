@@ -80,6 +80,10 @@ impl Journal {
         self.is_new
     }
 
+    pub(super) fn file(&self) -> Option<&LockedFile> {
+        self.file.as_ref()
+    }
+
     pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
         self.records.keys()
     }

@@ -4,6 +4,7 @@
 //! killed in between, the next process finds the marker and runs the command.
 
 use crate::args::RenderArgs;
+use crate::automation::staged::{Consumer, stable_copy};
 use crate::support::locked_file::LockedFile;
 use crate::support::process::Program;
 use crate::support::runner::Runner;
@@ -18,64 +19,118 @@ const NEW_FILE: u32 = 0o666;
 
 const PENDING: &str = "pending";
 
-/// Replaces the file with `text` if the content differs and passes the `--check` command.
-pub(super) async fn replace(
-    text: &str,
-    file: &LockedFile,
-    args: &RenderArgs,
-    runner: &mut Runner,
-) -> anyhow::Result<()> {
-    if fs::read(file.path()).is_ok_and(|old| old == text.as_bytes()) {
-        return Ok(());
-    }
-    let out = args.out.display();
-    let cannot_write = || format!("failed to write {out}");
-    // The check command may need the extension to detect the format. Without a check, omit it so that
-    // programs that scan the directory do not pick up the temporary file.
-    let extension = if args.check.is_some() { args.out.extension() } else { None };
-    let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
-    if let Some(check) = &args.check {
-        let checked = runner.run(Program::new(&with_path(check, draft.path())), text).await;
-        checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
-    }
-    let marker = file.hidden_sibling(PENDING);
-    let is_marked_here = !args.exec.is_empty() && !marker.exists();
-    if is_marked_here {
-        fs::write(&marker, "").with_context(cannot_write)?;
-    }
-    #[cfg(unix)]
-    if fs::metadata(file.path()).is_ok_and(|old| std::os::unix::fs::MetadataExt::nlink(&old) > 1) {
-        warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
-    }
-    let replaced = draft
-        .replace(file.path())
-        .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
-    if replaced.is_err() && is_marked_here {
-        fs::remove_file(marker).with_context(cannot_write)?;
-    }
-    match replaced {
-        Err(error) if error.kind() == ErrorKind::ResourceBusy => {
-            anyhow::bail!(
-                "{}: {error}, or render to another FILE and add `--exec cp FILE {out}`",
-                cannot_write()
-            )
-        }
-        replaced => replaced.with_context(cannot_write),
-    }
+/// The output file and its commands.
+pub(super) struct Output<'a> {
+    args: &'a RenderArgs,
+    consumer: &'a Consumer,
+    file: LockedFile,
+    pub(super) runner: Runner,
+    /// Whether a restore may be incomplete. At startup, an earlier process may have left one.
+    pub(super) needs_restore: bool,
 }
 
-/// Runs the `--exec` command unless it has already succeeded since the file was last replaced.
-pub(super) async fn run_pending(
-    file: &LockedFile,
-    args: &RenderArgs,
-    runner: &mut Runner,
-) -> anyhow::Result<()> {
-    let marker = file.hidden_sibling(PENDING);
-    if args.exec.is_empty() || !marker.exists() {
-        return Ok(());
+impl<'a> Output<'a> {
+    pub(super) fn open(args: &'a RenderArgs, consumer: &'a Consumer) -> anyhow::Result<Self> {
+        let file = LockedFile::take(&args.out)?;
+        let runner = Runner::new(Some(&file), args.command_timeout_ms)?;
+        let needs_restore = args.staged.is_some() || args.restore || stable_copy::path(&file).exists();
+        Ok(Self { args, consumer, file, runner, needs_restore })
     }
-    runner.run(Program::new(&args.exec), "").await?;
-    fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
+
+    /// Saves the current output before a staged value replaces it.
+    pub(super) fn save_stable(&mut self) -> anyhow::Result<()> {
+        let text = fs::read_to_string(self.file.path())
+            .with_context(|| format!("failed to save the stable output {}", self.args.out.display()))?;
+        self.needs_restore = false;
+        stable_copy::save(&text, Some(self.file.path()), &self.file)
+    }
+
+    /// Makes the current output the stable one.
+    pub(super) fn commit(&self) -> anyhow::Result<()> {
+        stable_copy::remove(&self.file)
+    }
+
+    /// Puts the stable output back if that is due. The command is then pending.
+    pub(super) fn restore_file(&self) -> anyhow::Result<()> {
+        if !self.needs_restore {
+            return Ok(());
+        }
+        let Some(stable) = stable_copy::read(&self.file)? else { return Ok(()) };
+        if fs::read(self.file.path()).is_ok_and(|current| current == stable) {
+            return stable_copy::remove(&self.file);
+        }
+        // `--restore` without a command leaves the command to the next process.
+        if self.args.restore || !self.args.exec.is_empty() {
+            let marker = self.file.hidden_sibling(PENDING);
+            fs::write(&marker, "").with_context(|| format!("failed to create {}", marker.display()))?;
+        }
+        stable_copy::move_back(&self.file)?;
+        warn!(target: "rumormill::render::output", file = %self.args.out.display(), "restored the stable output");
+        Ok(())
+    }
+
+    /// Puts the stable output back and runs the command, if that is due. It needs neither the node nor the template.
+    pub(super) async fn restore(&mut self) -> anyhow::Result<()> {
+        if self.needs_restore {
+            self.restore_file()?;
+            self.run_pending().await?;
+            self.needs_restore = false;
+        }
+        Ok(())
+    }
+
+    /// Replaces the file with `text` if the content differs and passes the `--check` command.
+    pub(super) async fn replace(&mut self, text: &str) -> anyhow::Result<()> {
+        let Self { args, consumer, file, runner, .. } = self;
+        if fs::read(file.path()).is_ok_and(|old| old == text.as_bytes()) {
+            return Ok(());
+        }
+        let out = args.out.display();
+        let cannot_write = || format!("failed to write {out}");
+        // The check command may need the extension to detect the format. Without a check, omit it so that
+        // programs that scan the directory do not pick up the temporary file.
+        let extension = if args.check.is_some() { args.out.extension() } else { None };
+        let draft = file.draft(text, extension, NEW_FILE).with_context(cannot_write)?;
+        if let Some(check) = &args.check {
+            let checked = consumer.run(Program::new(&with_path(check, draft.path())), text, runner).await;
+            checked.with_context(|| format!("the check failed, so {out} was not updated"))?;
+        }
+        let marker = file.hidden_sibling(PENDING);
+        let is_marked_here = !args.exec.is_empty() && !marker.exists();
+        if is_marked_here {
+            fs::write(&marker, "").with_context(cannot_write)?;
+        }
+        #[cfg(unix)]
+        if fs::metadata(file.path()).is_ok_and(|old| std::os::unix::fs::MetadataExt::nlink(&old) > 1) {
+            warn!(target: "rumormill::render::output", file = %out, "other hard links to the file keep the old content; use symbolic links instead");
+        }
+        let replaced = draft
+            .replace(file.path())
+            .inspect(|()| info!(target: "rumormill::render::output", file = %out, "written"));
+        if replaced.is_err() && is_marked_here {
+            fs::remove_file(marker).with_context(cannot_write)?;
+        }
+        match replaced {
+            Err(error) if error.kind() == ErrorKind::ResourceBusy => {
+                anyhow::bail!(
+                    "{}: {error}, or render to another FILE and add `--exec cp FILE {out}`",
+                    cannot_write()
+                )
+            }
+            replaced => replaced.with_context(cannot_write),
+        }
+    }
+
+    /// Runs the `--exec` command unless it has already succeeded since the file was last replaced.
+    pub(super) async fn run_pending(&mut self) -> anyhow::Result<()> {
+        let Self { args, consumer, file, runner, .. } = self;
+        let marker = file.hidden_sibling(PENDING);
+        if args.exec.is_empty() || !marker.exists() {
+            return Ok(());
+        }
+        consumer.run(Program::new(&args.exec), "", runner).await?;
+        fs::remove_file(&marker).with_context(|| format!("failed to remove {}", marker.display()))
+    }
 }
 
 /// Substitutes `path` for `{}` in `words`, or appends it if there is no placeholder. A check without the path

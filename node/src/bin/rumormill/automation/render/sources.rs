@@ -4,8 +4,10 @@
 //! is not loaded yet. The output is used only if all data that the template read was loaded.
 
 use crate::args::Target;
+use crate::automation::staged::Interest;
 use crate::automation::subscription::{self, Mirror};
 use rumormill_api::Catalog;
+use rumormill_api::exact::EntryView;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -27,13 +29,15 @@ pub(super) struct SharedData {
 pub(super) struct Data {
     /// The loaded keys, indexed by watched prefix.
     mirrors: BTreeMap<String, Mirror>,
+    /// The value of a rollout, which takes precedence over the mirrors.
+    pub(super) staged: Option<EntryView>,
     cluster: Option<Catalog>,
     reads: Reads,
 }
 
 #[derive(Default)]
 struct Reads {
-    prefixes: BTreeSet<String>,
+    interest: Interest,
     has_cluster: bool,
     is_incomplete: bool,
 }
@@ -50,12 +54,36 @@ impl SharedData {
 }
 
 impl Data {
-    /// Records a read of `prefix` and returns a mirror that covers it, or `None` if none is loaded yet.
-    pub(super) fn keys(&mut self, prefix: &str) -> Option<&Mirror> {
-        let found = self.mirrors.iter().find(|(watched, _)| prefix.starts_with(*watched));
-        self.reads.prefixes.insert(prefix.to_owned());
-        self.reads.is_incomplete |= found.is_none();
-        found.map(|(_, mirror)| mirror)
+    /// Records a read of `key`, and returns its entry if it exists and is loaded.
+    pub(super) fn entry(&mut self, key: &str) -> Option<&EntryView> {
+        self.reads.interest.keys.insert(key.to_owned());
+        self.reads.is_incomplete |= self.mirror(key).is_none();
+        match &self.staged {
+            Some(staged) if staged.key == key => Some(staged),
+            _ => self.mirror(key)?.entry(key),
+        }
+    }
+
+    /// Records a read of `prefix`, and returns its loaded entries in key order.
+    pub(super) fn entries(&mut self, prefix: &str) -> Vec<&EntryView> {
+        self.reads.interest.prefixes.insert(prefix.to_owned());
+        self.reads.is_incomplete |= self.mirror(prefix).is_none();
+        let Some(mirror) = self.mirror(prefix) else { return Vec::new() };
+        let mut entries: Vec<_> = mirror.entries(prefix).collect();
+        if let Some(staged) = &self.staged
+            && staged.key.starts_with(prefix)
+        {
+            match entries.binary_search_by_key(&&staged.key, |entry| &entry.key) {
+                Ok(index) => entries[index] = staged,
+                Err(index) => entries.insert(index, staged),
+            }
+        }
+        entries
+    }
+
+    fn mirror(&self, prefix: &str) -> Option<&Mirror> {
+        let (_, mirror) = self.mirrors.iter().find(|(watched, _)| prefix.starts_with(*watched))?;
+        Some(mirror)
     }
 
     /// Records a read of the members and services and returns them, or `None` if they are not loaded yet.
@@ -64,6 +92,13 @@ impl Data {
         self.reads.is_incomplete |= self.cluster.is_none();
         self.cluster.as_ref()
     }
+}
+
+/// The result of a render for which all data was loaded.
+pub(super) struct Rendered {
+    /// The output, or an error in the template.
+    pub(super) text: anyhow::Result<String>,
+    pub(super) interest: Interest,
 }
 
 pub(super) struct Sources {
@@ -90,17 +125,20 @@ impl Sources {
     }
 
     /// Calls `render` repeatedly, loading missing data in between, until it reads only loaded data.
-    pub(super) async fn load_and_render<T>(&mut self, render: impl Fn() -> T) -> anyhow::Result<T> {
+    pub(super) async fn load_and_render(
+        &mut self,
+        render: impl Fn() -> anyhow::Result<String>,
+    ) -> anyhow::Result<Rendered> {
         loop {
-            let rendered = render();
-            let Reads { mut prefixes, has_cluster, is_incomplete } =
-                std::mem::take(&mut self.data.lock().reads);
+            let text = render();
+            let Reads { interest, has_cluster, is_incomplete } = std::mem::take(&mut self.data.lock().reads);
+            let mut prefixes = &interest.keys | &interest.prefixes;
             let watched = self.watches.keys().cloned();
             if !is_incomplete {
                 self.watch_prefixes(
                     watched.filter(|prefix| prefixes.iter().any(|read| read.starts_with(prefix))).collect(),
                 );
-                return Ok(rendered);
+                return Ok(Rendered { text, interest });
             }
             prefixes.extend(watched);
             self.watch_prefixes(covering_prefixes(&prefixes, WATCHES_MAX));
@@ -112,6 +150,11 @@ impl Sources {
             }
             self.changed().await?;
         }
+    }
+
+    /// Discards the loaded keys, so that the next render sees every write that the node has applied by now.
+    pub(super) fn discard_keys(&mut self) {
+        self.watch_prefixes(Vec::new());
     }
 
     /// Waits for the data to change. Returns an error if a watch has failed permanently.

@@ -180,7 +180,7 @@ fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_
         if let Err(error) = Key::new(key) {
             warnings.log_once(&format!("the key '{}' cannot exist: {error}", key.escape_debug()));
         }
-        match data.lock().keys(key).and_then(|keys| keys.entry(key)) {
+        match data.lock().entry(key) {
             Some(entry) => pass.lock().value(entry),
             None => pass.lock().missing(key),
         }
@@ -194,7 +194,7 @@ fn add_functions(environment: &mut Environment<'_>, shared: &SharedData, shared_
         }
         let mut data = data.lock();
         let mut pass = pass.lock();
-        let entries = data.keys(prefix).into_iter().flat_map(|keys| keys.entries(prefix));
+        let entries = data.entries(prefix).into_iter();
         Value::from_pairs(entries.map(|entry| (&entry.key[prefix.len()..], pass.value(entry))))
     });
     let data = shared.clone();

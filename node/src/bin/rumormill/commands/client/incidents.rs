@@ -1,6 +1,7 @@
 //! The open incidents that `rumormill status` prints, grouped as in the dashboard.
 
 use rumormill_api::causes::{self, Group, Input, Record};
+use rumormill_api::rollouts::RolloutView;
 use rumormill_api::{ExtendedIncidentList, MemberList, StatusView};
 use rumormill_node::client::{Client, ClientError};
 use rumormill_node::history::format_time;
@@ -16,17 +17,42 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Returns one line for each open incident. A failed request is reported in a line, because `status` must also work
 /// on a node that is not ready.
 pub(super) async fn summary(client: &Client, status: &StatusView) -> Vec<String> {
-    let groups = match timeout(TIME_LIMIT, open_groups(client, status)).await {
-        Ok(Ok(groups)) if groups.is_empty() => return vec!["none".to_owned()],
-        Ok(Ok(groups)) => groups,
+    let mut lines = match timeout(TIME_LIMIT, open_incidents(client, status)).await {
+        Ok(Ok(lines)) if lines.is_empty() => return vec!["none".to_owned()],
+        Ok(Ok(lines)) => lines,
         Ok(Err(error)) => return vec![format!("unknown: {error}")],
         Err(_) => return vec!["unknown: the node did not list its instances in time".to_owned()],
     };
-    let mut lines: Vec<String> = groups.iter().take(LINES_MAX).map(describe).collect();
-    if groups.len() > LINES_MAX {
-        lines.push(format!("and {} more; see `rumormill dashboard`", groups.len() - LINES_MAX));
+    if lines.len() > LINES_MAX {
+        let omitted = lines.split_off(LINES_MAX);
+        lines.push(format!("and {} more; see `rumormill dashboard`", omitted.len()));
     }
-    lines
+    // Check output must not control the terminal.
+    lines.iter().map(|line| line.replace(char::is_control, " ")).collect()
+}
+
+async fn open_incidents(client: &Client, status: &StatusView) -> Result<Vec<String>, ClientError> {
+    let mut lines: Vec<String> = open_groups(client, status).await?.iter().map(describe).collect();
+    // A node that is not ready would delay the request for its rollouts.
+    if client.readiness().await?.is_err() {
+        lines.push("unknown: a node that is not ready does not list its rollouts".to_owned());
+        return Ok(lines);
+    }
+    match client.rollouts().await {
+        Ok(list) => {
+            lines.extend(list.rollouts.iter().filter(|rollout| rollout.is_incident).map(describe_rollout))
+        }
+        // Releases before 0.3.0 lack the route, and respond with 403 to a scoped token.
+        Err(ClientError::Refused(problem)) if matches!(problem.status, 403 | 404) => {}
+        Err(error) => lines.push(format!("unknown: failed to list the rollouts: {error}")),
+    }
+    Ok(lines)
+}
+
+fn describe_rollout(rollout: &RolloutView) -> String {
+    let key = &rollout.key;
+    let cause = rollout.failure.as_ref().map_or("the cause is unknown", |failure| &failure.detail);
+    format!("[warning] the rollout of {key} failed; {cause}; see `rumormill rollout status {key}`")
 }
 
 async fn open_groups(client: &Client, status: &StatusView) -> Result<Vec<Group>, ClientError> {
@@ -63,6 +89,5 @@ fn describe(group: &Group) -> String {
     if !group.reason.is_empty() {
         line += &format!("; {}", group.reason);
     }
-    // Check output must not control the terminal.
-    line.replace(char::is_control, " ")
+    line
 }

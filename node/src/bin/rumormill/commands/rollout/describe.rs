@@ -1,0 +1,102 @@
+//! Formats rollouts for a terminal.
+
+use crate::commands::connect::preview;
+use crate::support::output::table;
+use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
+use rumormill_node::history::format_time;
+
+/// Returns the settings and the waves of a rollout that has not started.
+pub(super) fn plan(rollout: &RolloutView) -> String {
+    let mut text = settings(rollout);
+    for (wave, number) in rollout.waves.iter().zip(1..) {
+        let nodes: Vec<_> = wave.iter().map(|participant| participant.node.as_str()).collect();
+        text += &field(&format!("wave {number}"), &nodes.join(", "));
+    }
+    text
+}
+
+pub(super) fn status(rollout: &RolloutView) -> String {
+    let mut text = field("key", &rollout.key);
+    text += &field("status", rollout.state.as_str());
+    if rollout.failure.is_some() {
+        let name = if rollout.state == RolloutState::Committed { "although" } else { "cause" };
+        text += &field(name, &failure(rollout));
+    }
+    if let Some(value) = &rollout.value {
+        text += &field("value", &preview(value, rollout.binary));
+    }
+    text += &settings(rollout);
+    text += &field("id", &rollout.id);
+    if !rollout.token.is_empty() {
+        text += &field("token", &rollout.token);
+    }
+    text += &field("started", &format_time(rollout.started_us));
+    if let Some(ended_us) = rollout.ended_us {
+        text += &field("ended", &format_time(ended_us));
+    }
+    let mut rows = Vec::new();
+    for (wave, number) in rollout.waves.iter().zip(1..) {
+        for participant in wave {
+            rows.push([number.to_string(), participant.node.clone(), participant.state.as_str().to_owned()]);
+        }
+    }
+    format!("{text}\n{}", table(["WAVE", "NODE", "STATUS"], &rows))
+}
+
+pub(super) fn list(rollouts: &[RolloutView]) -> String {
+    let rows: Vec<_> = rollouts.iter().map(list_row).collect();
+    table(["KEY", "SERVICE", "STATUS", "PASSED", "STARTED", "CAUSE"], &rows)
+}
+
+/// Returns the cause of a failure, followed by the output of the check or command.
+pub(super) fn failure(rollout: &RolloutView) -> String {
+    match &rollout.failure {
+        None => format!("the rollout's status is {}", rollout.state.as_str()),
+        Some(failure) if failure.output.is_empty() => failure.detail.clone(),
+        Some(failure) => format!("{}\n{}", failure.detail, indent(&failure.output)),
+    }
+}
+
+/// Indents each line, and replaces the characters that would control the terminal.
+pub(super) fn indent(text: &str) -> String {
+    let lines: Vec<_> = text.lines().map(|line| format!("  {line}")).collect();
+    lines.join("\n").replace(|c: char| c.is_control() && c != '\n' && c != '\t', "\u{fffd}")
+}
+
+fn list_row(rollout: &RolloutView) -> [String; 6] {
+    let participants = rollout.waves.iter().flatten();
+    let total = participants.clone().count();
+    let passed = participants.filter(|participant| participant.state == ParticipantState::Passed).count();
+    [
+        rollout.key.clone(),
+        rollout.service.clone(),
+        rollout.state.as_str().to_owned(),
+        format!("{passed}/{total}"),
+        format_time(rollout.started_us),
+        rollout.failure.as_ref().map(|failure| failure.detail.clone()).unwrap_or_default(),
+    ]
+}
+
+fn settings(rollout: &RolloutView) -> String {
+    let mut text = field("service", &rollout.service);
+    if rollout.unchecked {
+        text += &field("checks", "not required");
+    }
+    text += &field("soak", &format_duration(rollout.soak_ms));
+    text += &field("deadline", &format_duration(rollout.deadline_ms));
+    text
+}
+
+fn field(name: &str, value: &str) -> String {
+    format!("{name:9} {value}\n")
+}
+
+/// Formats a duration as the flags accept it.
+fn format_duration(ms: u64) -> String {
+    for (unit, unit_ms) in [("h", 3_600_000), ("m", 60_000), ("s", 1_000)] {
+        if ms >= unit_ms && ms.is_multiple_of(unit_ms) {
+            return format!("{}{unit}", ms / unit_ms);
+        }
+    }
+    format!("{ms}ms")
+}

@@ -1,0 +1,84 @@
+//! Prints the progress of a rollout to stderr, and turns its outcome into an exit status.
+
+use super::describe;
+use crate::args::Target;
+use crate::automation::subscription::{log_outage, log_recovery};
+use crate::commands::connect::{client, print_json};
+use crate::support::output::print;
+use anyhow::{Context, bail, ensure};
+use rumormill_api::rollouts::{ParticipantState, RolloutState, RolloutView};
+use rumormill_node::client::{Client, ClientError};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How long the node may be unavailable. It is enough for a restart.
+const OUTAGE_MAX: Duration = Duration::from_secs(60);
+
+pub(super) async fn run(mut rollout: RolloutView, target: &Target) -> anyhow::Result<()> {
+    let client = client(target)?.reusing_connections();
+    let key = rollout.key.clone();
+    let mut printed_states = BTreeMap::new();
+    loop {
+        if !target.json {
+            print_progress(&rollout, &mut printed_states);
+        }
+        if rollout.state != RolloutState::Running {
+            break;
+        }
+        rollout = refresh(&rollout, &client).await.with_context(|| {
+            format!("the outcome is unknown (see `rumormill rollout status {key}` on any node)")
+        })?;
+    }
+    if target.json {
+        print_json(&rollout)?;
+    }
+    ensure!(
+        rollout.state == RolloutState::Committed,
+        "{key} was not committed: {}",
+        describe::failure(&rollout)
+    );
+    if rollout.failure.is_some() {
+        eprintln!("warning: concurrently with the commit, {}", describe::failure(&rollout));
+    }
+    if target.json { Ok(()) } else { print(&format!("committed {key}\n")) }
+}
+
+/// Returns a newer view of the same rollout.
+async fn refresh(rollout: &RolloutView, client: &Client) -> anyhow::Result<RolloutView> {
+    let started = Instant::now();
+    loop {
+        sleep(POLL_INTERVAL).await;
+        let outage = match client.rollout(&rollout.key).await {
+            Ok(latest) if latest.id == rollout.id => {
+                log_recovery();
+                return Ok(latest);
+            }
+            Ok(latest) if latest.started_us >= rollout.started_us => {
+                bail!("the rollout {} has replaced this one", latest.id)
+            }
+            // A node that has restarted may still receive the plan from a peer.
+            Ok(_) => "the node knows only an earlier rollout".to_owned(),
+            Err(ClientError::Refused(problem)) if matches!(problem.status, 401 | 403) => {
+                bail!(problem.detail)
+            }
+            Err(error) => error.to_string(),
+        };
+        ensure!(started.elapsed() < OUTAGE_MAX, outage);
+        log_outage(&outage);
+    }
+}
+
+fn print_progress(rollout: &RolloutView, printed_states: &mut BTreeMap<String, ParticipantState>) {
+    for (wave, number) in rollout.waves.iter().zip(1..) {
+        for participant in wave {
+            let previous = printed_states.insert(participant.node.clone(), participant.state);
+            if previous.unwrap_or(ParticipantState::Waiting) != participant.state {
+                let state = participant.state.as_str();
+                eprintln!("wave {number} of {}: {} {state}", rollout.waves.len(), participant.node);
+            }
+        }
+    }
+}
