@@ -107,3 +107,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its data directory"
           description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
+
+      - alert: RumormillRolloutStalled
+        expr: max by (job) (rumormill_rollouts{state="stalled"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A rollout has stalled"
+          description: "`rumormill rollout list` shows its key, and `rumormill rollout status KEY` the participant that has not passed. It reverts at its deadline."
+
+      - alert: RumormillRolloutFailed
+        expr: max by (job) (rumormill_rollouts{state="failed"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A rollout has failed"
+          description: "`rumormill rollout list` shows the cause. Check that the service has recovered with the stable value."

@@ -117,3 +117,30 @@ tests:
               summary: "a cannot write to its data directory"
               description: "Recent changes are only in memory, and durable writes fail. `rumormill status` shows the error. Free disk space or delete keys."
       - { alertname: RumormillDiskWritesFailing, eval_time: 15m, exp_alerts: [] }
+
+  - name: a rollout stalls and then fails, with one alert for all nodes
+    interval: 1m
+    input_series:
+      - { series: 'rumormill_rollouts{job="rumormill",instance="a",state="running"}', values: "1x5 0x5" }
+      - { series: 'rumormill_rollouts{job="rumormill",instance="a",state="stalled"}', values: "0x2 1x2 0x5" }
+      - { series: 'rumormill_rollouts{job="rumormill",instance="b",state="stalled"}', values: "0x2 1x2 0x5" }
+      - { series: 'rumormill_rollouts{job="rumormill",instance="a",state="failed"}', values: "0x5 1x2 0x2" }
+    alert_rule_test:
+      - { alertname: RumormillRolloutStalled, eval_time: 2m, exp_alerts: [] }
+      - alertname: RumormillRolloutStalled
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill }
+            exp_annotations:
+              summary: "A rollout has stalled"
+              description: "`rumormill rollout list` shows its key, and `rumormill rollout status KEY` the participant that has not passed. It reverts at its deadline."
+      - { alertname: RumormillRolloutStalled, eval_time: 7m, exp_alerts: [] }
+      - { alertname: RumormillRolloutFailed, eval_time: 5m, exp_alerts: [] }
+      - alertname: RumormillRolloutFailed
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rumormill }
+            exp_annotations:
+              summary: "A rollout has failed"
+              description: "`rumormill rollout list` shows the cause. Check that the service has recovered with the stable value."
+      - { alertname: RumormillRolloutFailed, eval_time: 10m, exp_alerts: [] }
