@@ -45,6 +45,12 @@ const NAT: Requirement = Requirement {
             ip netns add a; ip link add lan type bridge; ip link add wire type veth; \
             nft \"add table t; add chain t c { type nat hook postrouting priority 100; }; add rule t c masquerade\"'",
 };
+const NGINX_MACHINES: Requirement = Requirement {
+    description: "nginx, `ip`, `nsenter` and permission to create nested namespaces",
+    probe: "PATH=$PATH:/usr/sbin unshare --map-root-user --mount --net sh -ec 'mount -t tmpfs none /run; \
+            ip netns add a; ip link add lan type bridge; ip link add wire type veth; nsenter --version; \
+            ip netns exec a unshare --map-user=1 --map-group=1 nginx -v'",
+};
 const PIDS: Requirement = Requirement {
     description: "permission to create a PID namespace",
     probe: "unshare --map-root-user --pid --fork --mount-proc true",
@@ -71,6 +77,7 @@ fn main() -> ExitCode {
         ROOT: processes::data_that_another_user_shares_with_the_group_opens,
         NGINX: recipes::nginx_recipe_tracks_healthy_instances,
         OPENSSL: recipes::certificate_recipe_installs_only_valid_pairs,
+        NGINX_MACHINES: rollouts::ten_nginx_machines_commit_good_values_and_revert_bad_ones,
         PYTHON: tutorial::commands_print_the_documented_output,
     ];
     rumormill_e2e::run_trials(trials)

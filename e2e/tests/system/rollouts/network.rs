@@ -1,0 +1,111 @@
+//! Machines in network namespaces. They share a bridge, and have no route to any other network.
+
+use crate::fixture::Group;
+use crate::{Running, data_directory, shell_command, text, until};
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+pub(super) struct Network {
+    directory: PathBuf,
+    /// A process that keeps the namespaces alive until its stdin closes.
+    owner: Running,
+}
+
+pub(super) struct Machine<'a> {
+    network: &'a Network,
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) directory: PathBuf,
+}
+
+impl Network {
+    pub(super) fn new(name: &str) -> Self {
+        let directory = data_directory(name);
+        fs::create_dir_all(&directory).expect("create the directory");
+        let mut command = shell_command();
+        command.args(["-c", "exec unshare --map-root-user --mount --net sh -c 'touch ready; exec cat'"]);
+        let owner = Running(command.current_dir(&directory).stdin(Stdio::piped()).spawn().expect("a shell"));
+        until("the namespaces", || directory.join("ready").exists().then_some(()));
+        let network = Self { directory, owner };
+        network.configure("mount -t tmpfs none /run; ip link add lan type bridge; ip link set lan up");
+        network
+    }
+
+    pub(super) fn add_machine(&self, number: u8) -> Machine<'_> {
+        let name = format!("web{number:02}");
+        let address = format!("203.0.113.{number}");
+        self.configure(&format!(
+            "ip netns add {name}
+            ip link add {name} type veth peer name uplink netns {name}
+            ip link set {name} master lan up
+            ip -n {name} address add {address}/24 dev uplink
+            ip -n {name} link set uplink up
+            ip -n {name} link set lo up"
+        ));
+        let directory = self.directory.join(&name);
+        fs::create_dir(&directory).expect("create the directory");
+        Machine { network: self, name, address, directory }
+    }
+
+    #[track_caller]
+    pub(super) fn configure(&self, script: &str) {
+        let output = self.enter().args(["sh", "-ec", script]).output().expect("a shell");
+        assert!(output.status.success(), "{script}: {}", text(&output.stderr));
+    }
+
+    /// Returns a command that runs its arguments in the namespaces of the bridge.
+    fn enter(&self) -> Command {
+        let owner = self.owner.id();
+        let mut command = shell_command();
+        command.args([
+            "-c",
+            &format!("exec nsenter -t {owner} -U -m -n --preserve-credentials \"$@\""),
+            "sh",
+        ]);
+        command
+    }
+}
+
+impl Machine<'_> {
+    /// Runs a script, and returns its stdout and stderr, followed by a line such as `exit status: 0`.
+    pub(super) fn run(&self, script: &str) -> String {
+        let output = self.shell(script).output().expect("a shell");
+        format!("{}{}{}", text(&output.stdout), text(&output.stderr), output.status)
+    }
+
+    /// Repeats a script until the result of [`Self::run`] contains `part`.
+    #[track_caller]
+    pub(super) fn wait_for(&self, script: &str, part: &str) {
+        until(&format!("{part:?} from `{script}` in {}", self.directory.display()), || {
+            self.run(script).contains(part).then_some(())
+        });
+    }
+
+    /// Starts a script in the background, and appends its output to the file `log`.
+    pub(super) fn spawn(&self, script: &str) -> Group {
+        let log =
+            File::options().append(true).create(true).open(self.directory.join("log")).expect("open the log");
+        let mut command = self.shell(script);
+        command.stdout(log.try_clone().expect("share the log")).stderr(log).process_group(0);
+        Group(Running(command.spawn().expect("a shell")))
+    }
+
+    pub(super) fn write(&self, file: &str, text: &str) {
+        fs::write(self.directory.join(file), text).expect("write the file");
+    }
+
+    pub(super) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.directory.join(file)).unwrap_or_default()
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let mut command = self.network.enter();
+        command.args(["ip", "netns", "exec", &self.name]);
+        // As root, nginx would switch to a user that does not exist in the namespace.
+        command.args(["unshare", "--map-user=1", "--map-group=1"]);
+        command.args(["sh", "-ec", &format!("cd \"$0\"\n{script}")]).arg(&self.directory);
+        command
+    }
+}
