@@ -61,15 +61,19 @@ impl FileServer {
         let address = listener.local_addr().expect("a bound listener has an address");
         let stopped = Arc::new(AtomicBool::new(false));
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let (stop, root, prefix) = (Arc::clone(&stopped), folder.to_owned(), mount.to_owned());
+        let stop = Arc::clone(&stopped);
+        let root = folder.to_owned();
+        let prefix = mount.to_owned();
         let headers = headers.to_owned();
         let thread = thread::spawn(move || {
             for stream in listener.incoming() {
                 if stop.load(Ordering::Relaxed) {
                     return;
                 }
-                let (root, prefix) = (root.clone(), prefix.clone());
-                let (headers, tls) = (headers.clone(), tls.clone());
+                let root = root.clone();
+                let prefix = prefix.clone();
+                let headers = headers.clone();
+                let tls = tls.clone();
                 // Errors are ignored, because the browser may disconnect during a response.
                 thread::spawn(move || -> std::io::Result<()> {
                     let stream = stream?;
@@ -139,7 +143,8 @@ fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        let from = entry.path();
+        let to = to.join(entry.file_name());
         if from.is_dir() { copy(&from, &to)? } else { fs::copy(&from, &to).map(drop)? }
     }
     Ok(())

@@ -39,7 +39,8 @@ fn files(folder: &Path, within: &[String], found: &mut BTreeMap<Module, String>)
 /// Expands a use tree: `a::{b, c::d}` becomes `a::b` and `a::c::d`.
 fn paths(tree: &str) -> Vec<String> {
     let Some((before, group)) = tree.split_once('{') else { return vec![tree.trim().to_owned()] };
-    let (mut depth, mut parts) = (0, vec![String::new()]);
+    let mut depth = 0;
+    let mut parts = vec![String::new()];
     for sign in group.trim_end().strip_suffix('}').unwrap().chars() {
         match sign {
             ',' if depth == 0 => parts.push(String::new()),

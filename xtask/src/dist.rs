@@ -175,7 +175,8 @@ impl<'a> Release<'a> {
 
 /// Returns a property of the last commit. `format` is a placeholder of `git log`.
 fn last_commit(project: &Project, format: &str) -> Result<String> {
-    let (root, format) = (project.root().display().to_string(), format!("--format={format}"));
+    let root = project.root().display().to_string();
+    let format = format!("--format={format}");
     process::answer("git", &["-C", &root, "log", "-1", "--no-show-signature", &format])
         .context("failed to read the time of the last commit; run this command in a git clone")
 }

@@ -22,7 +22,8 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
         "the prebuilt dashboard records the git IDs of its sources; commit these files first:\n{changed}"
     );
     demo::bundle(project)?;
-    let (from, to) = (project.dist(), folder(project).join("files"));
+    let from = project.dist();
+    let to = folder(project).join("files");
     if to.exists() {
         fs::remove_dir_all(&to)?;
     }
@@ -42,7 +43,8 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
 
 /// Fails if the prebuilt copy was not built from the committed sources.
 pub(crate) fn check(project: &Project) -> Result<()> {
-    let (noted, now) = (fs::read_to_string(noted(project))?, ids(project)?);
+    let noted = fs::read_to_string(noted(project))?;
+    let now = ids(project)?;
     let changed: Vec<&str> = now
         .lines()
         .filter(|line| !noted.lines().any(|noted| noted == *line))

@@ -180,6 +180,7 @@ mod tests {
             |name: &str| Row { id: 0, name: name.to_owned(), note: "x".repeat(100), started: Instant::now() };
         let line = status_line(&[row("trunk"), row("node")], LINE_COLUMNS);
         assert!(line.len() <= LINE_COLUMNS, "{line}");
-        assert!(line.contains("trunk") && line.contains(" | node"), "{line}");
+        assert!(line.contains("trunk"), "{line}");
+        assert!(line.contains(" | node"), "{line}");
     }
 }

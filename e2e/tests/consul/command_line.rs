@@ -35,7 +35,8 @@ pub(crate) fn watch_sees_every_change() {
 }
 
 pub(crate) fn keys_and_services_can_be_managed() {
-    let (node, directory) = (Node::start("managed", json!({})), directory("managed-client"));
+    let node = Node::start("managed", json!({}));
+    let directory = directory("managed-client");
     let consul = |arguments: &str| run(consul(&node.consul.address, arguments).current_dir(&directory));
     let binary = BASE64_STANDARD.encode((0..=255).collect::<Vec<u8>>());
     consul("kv put app/text hello");
@@ -65,9 +66,11 @@ pub(crate) fn keys_and_services_can_be_managed() {
 }
 
 pub(crate) fn lock_fails_with_the_reason_and_runs_nothing() {
-    let (node, directory) = (Node::start("lock", json!({})), directory("lock-client"));
+    let node = Node::start("lock", json!({}));
+    let directory = directory("lock-client");
     let mut lock = consul(&node.consul.address, "lock -shell=false jobs touch ran");
     let output = lock.current_dir(&directory).output().expect("consul is on PATH");
-    assert!(!output.status.success() && !directory.join("ran").exists());
+    assert!(!output.status.success());
+    assert!(!directory.join("ran").exists());
     assert!(text(&output.stderr).contains("no sessions or locks"), "{}", text(&output.stderr));
 }

@@ -41,7 +41,9 @@ impl Client {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.set_read_timeout(Some(LIMIT))?;
         let token = self.token.as_ref().map(|token| format!("Authorization: Bearer {token}\r\n"));
-        let (host, token, length) = (&self.host, token.unwrap_or_default(), body.len());
+        let host = &self.host;
+        let token = token.unwrap_or_default();
+        let length = body.len();
         let request = format!(
             "{method} {path} HTTP/1.0\r\nHost: {host}\r\n{token}Content-Length: {length}\r\n\r\n{body}"
         );

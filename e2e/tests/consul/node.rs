@@ -24,7 +24,9 @@ pub(crate) struct Node {
 impl Node {
     /// Starts a node with additional `settings`, and waits until it is ready.
     pub(crate) fn start(name: &str, mut settings: Value) -> Self {
-        let (directory, listen, consul) = (directory(name), free_ports(1), free_ports(1));
+        let directory = directory(name);
+        let listen = free_ports(1);
+        let consul = free_ports(1);
         let own = json!({ "name": name, "listen": listen, "consul": consul, "drain_ms": 0 });
         for (key, value) in own.as_object().expect("an object") {
             settings[key] = value.clone();

@@ -18,7 +18,9 @@ pub(crate) fn responses_equal_those_of_consul() {
         let mut words = line.splitn(3, ' ');
         let [method, path, body] = [(); 3].map(|()| words.next().unwrap_or_default());
         let send = |client: &Client| outcome(client, method, path, body);
-        let (actual, mut expected, started) = (send(&node.consul), send(&consul), Instant::now());
+        let actual = send(&node.consul);
+        let mut expected = send(&consul);
+        let started = Instant::now();
         // Consul's agent updates the catalog in the background.
         while method == "GET" && actual != expected && started.elapsed() < LIMIT / 6 {
             thread::sleep(Duration::from_millis(50));

@@ -38,7 +38,8 @@ pub(crate) fn start() -> [Machine; 2] {
 
 impl Machine {
     fn start(name: &str, own: &str, other: &str) -> Self {
-        let (directory, backend) = (directory(name), Server::backend("127.0.0.1:0"));
+        let directory = directory(name);
+        let backend = Server::backend("127.0.0.1:0");
         let [consul, traefik, prometheus] = [(); 3].map(|()| free_ports(1));
         let addresses = vec![
             ("10.0.0.1:7700", own.to_owned()),
@@ -57,8 +58,8 @@ impl Machine {
             fs::write(directory.join(file), text).expect("a file");
         }
         let shell = Guard::start_in(shell(&script).process_group(0), &directory);
-        let (traefik, prometheus) =
-            (Client::new(&traefik).with_host("shop.example"), Client::new(&prometheus));
+        let traefik = Client::new(&traefik).with_host("shop.example");
+        let prometheus = Client::new(&prometheus);
         Self { traefik, prometheus, backend, directory, addresses, shell }
     }
 

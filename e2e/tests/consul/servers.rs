@@ -57,7 +57,8 @@ impl Server {
             let server = order.find_map(|target| TcpStream::connect(target).ok());
             let mut server = server.ok_or(io::ErrorKind::ConnectionRefused)?;
             server.write_all(&head)?;
-            let (mut from_client, mut to_server) = (client.try_clone()?, server.try_clone()?);
+            let mut from_client = client.try_clone()?;
+            let mut to_server = server.try_clone()?;
             thread::spawn(move || relay(&mut from_client, &mut to_server));
             relay(&mut server, &mut client)
         })
@@ -66,7 +67,8 @@ impl Server {
     fn start(listen: &str, serve: impl Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind(listen).expect("a free port");
         let server = Self { address: listener.local_addr().expect("an address"), is_stopped: Arc::default() };
-        let (serve, is_stopped) = (Arc::new(serve), server.is_stopped.clone());
+        let serve = Arc::new(serve);
+        let is_stopped = server.is_stopped.clone();
         thread::spawn(move || {
             for stream in listener.incoming().take_while(|_| !is_stopped.load(Ordering::SeqCst)).flatten() {
                 let serve = serve.clone();
@@ -86,7 +88,8 @@ impl Drop for Server {
 }
 
 fn read_head(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
-    let (mut head, mut byte) = (Vec::new(), [0]);
+    let mut head = Vec::new();
+    let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
         stream.read_exact(&mut byte)?;
         head.extend(byte);

@@ -53,7 +53,8 @@ pub(crate) fn recipe_keeps_serving_when_one_of_two_machines_fails() {
         failures.len(),
         outcomes.len()
     );
-    assert!(failures.iter().all(|at| *at >= killed) && last <= Duration::from_secs(2));
+    assert!(failures.iter().all(|at| *at >= killed));
+    assert!(last <= Duration::from_secs(2));
     assert_eq!(survivor.write_key(), "true");
 }
 
@@ -66,7 +67,8 @@ pub(crate) fn change_reaches_a_client_on_another_node_within_30_ms() {
         let measure = |number: usize| {
             let query = reader.consul.block(&format!("/v1/{read}"));
             reader.wait_until_blocked(1);
-            let (marker, started) = (format!("change-{number}"), Instant::now());
+            let marker = format!("change-{number}");
+            let started = Instant::now();
             writer
                 .consul
                 .put(&format!("/v1/{write}"), &json!({ "Name": "web", "Tags": [marker] }).to_string());
@@ -78,7 +80,8 @@ pub(crate) fn change_reaches_a_client_on_another_node_within_30_ms() {
         };
         let mut times: Vec<Duration> = (0..CHANGES).map(measure).collect();
         times.sort();
-        let (median, high) = (times[CHANGES / 2], times[CHANGES * 9 / 10]);
+        let median = times[CHANGES / 2];
+        let high = times[CHANGES * 9 / 10];
         println!("\n{read}: median {median:.1?}, 90th percentile {high:.1?}, of {CHANGES} changes");
         assert!(median <= Duration::from_millis(30));
     }
@@ -101,16 +104,19 @@ pub(crate) fn thousand_blocked_queries_cost_little_memory_and_cpu_time() {
         100.0 * after.saturating_sub(before).div_duration_f64(WINDOW)
     };
 
-    let (idle_percent, idle_mb) = (cpu_percent(), memory_mb());
+    let idle_percent = cpu_percent();
+    let idle_mb = memory_mb();
     // All queries differ, so that none share any state.
     let paths = (0..500)
         .flat_map(|n| [format!("/v1/health/service/service-{n}?stale"), format!("/v1/kv/app-{n}/?recurse")]);
     let queries: Vec<_> = paths.map(|path| node.consul.block(&path)).collect();
     node.wait_until_blocked(queries.len());
-    let (percent, mb) = (cpu_percent(), memory_mb());
+    let percent = cpu_percent();
+    let mb = memory_mb();
     println!(
         "\nno queries: {idle_mb:.1} MB, {idle_percent:.2} % of a core; 1,000 blocked: {mb:.1} MB, {percent:.2} %"
     );
     assert_eq!(node.blocked(), queries.len());
-    assert!(mb - idle_mb < 50.0 && percent - idle_percent < 1.0);
+    assert!(mb - idle_mb < 50.0);
+    assert!(percent - idle_percent < 1.0);
 }

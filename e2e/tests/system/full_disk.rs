@@ -66,7 +66,8 @@ impl SmallDisk {
 /// Writes a value of this size and waits until it is on disk. Returns `false` if the node responds with 507.
 fn write_durably(node: &Process, key: &str, bytes: usize) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let (path, body) = (format!("keys/{key}?durable=true"), json!({ "value": "x".repeat(bytes) }));
+    let path = format!("keys/{key}?durable=true");
+    let body = json!({ "value": "x".repeat(bytes) });
     let result = runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body)));
     result.inspect_err(|error| assert_eq!(error.status().map(u16::from), Some(507), "{error}")).is_ok()
 }
@@ -114,7 +115,8 @@ pub(crate) fn failed_first_start_on_a_full_disk_leaves_no_damaged_file() {
         std::fs::remove_file(filler).expect("remove the filler");
         let second = output(&run);
         let log = text(&second.stderr);
-        assert!(second.status.success() && !log.contains("damaged"), "{free_kibibytes} KiB free: {log}");
+        assert!(second.status.success(), "{free_kibibytes} KiB free: {log}");
+        assert!(!log.contains("damaged"), "{free_kibibytes} KiB free: {log}");
     }
 }
 

@@ -25,7 +25,8 @@ fn in_namespace(name: &str, test: fn()) {
         .env(INSIDE, "1");
     let output = again.env("XDG_CONFIG_HOME", home()).output().expect("rerun the test in a namespace");
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success() && printed.contains("1 passed"), "{printed}");
+    assert!(output.status.success(), "{printed}");
+    assert!(printed.contains("1 passed"), "{printed}");
 }
 
 /// A connected socket discards datagrams from other addresses, as a resolver does.
@@ -61,7 +62,8 @@ fn join_and_check_by_name() {
             let end = 12 + query[12..].iter().position(|byte| *byte == 0).expect("name terminator") + 5;
             let is_a = query[end - 3] == 1;
             let mut answer = query[..end.min(length)].to_vec();
-            (answer[2], answer[3]) = (0x81, 0x80);
+            answer[2] = 0x81;
+            answer[3] = 0x80;
             answer[4..12].copy_from_slice(&[0, 1, 0, u8::from(is_a), 0, 0, 0, 0]);
             if is_a {
                 answer.extend([0xC0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1]);

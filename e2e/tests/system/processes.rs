@@ -46,12 +46,15 @@ fn children(parent: u32) -> Vec<u32> {
 pub(crate) fn data_that_another_user_shares_with_the_group_opens() {
     // The other user may not have access to the build directory.
     let directory = std::env::temp_dir().join(format!("rumormill-shared-{}", std::process::id()));
-    let (data, copy) = (directory.join("data"), directory.join("rumormill"));
+    let data = directory.join("data");
+    let copy = directory.join("rumormill");
     fs::create_dir_all(&directory).expect("create the directory");
     // If this process wrote the copy, a child that another test is starting could inherit the open file, and running
     // the copy would fail with ETXTBSY.
     assert!(Command::new("cp").arg(program()).arg(&copy).status().expect("run `cp`").success());
-    let (owner, other, group) = (3001, 3002, 2000);
+    let owner = 3001;
+    let other = 3002;
+    let group = 2000;
     // Runs a node as this user, and returns the key's value before it is overwritten.
     let replace = |user: u32, value: &str| {
         let mut command = Command::new(&copy);

@@ -7,7 +7,8 @@ use std::net::TcpStream;
 
 pub(crate) fn nginx_recipe_tracks_healthy_instances() {
     let [service, script] = recipe("An nginx");
-    let (proxy, front) = (Fixture::new("proxy", ""), free_ports(1));
+    let proxy = Fixture::new("proxy", "");
+    let front = free_ports(1);
     proxy.run("rumormill service add shop # without a port");
     let _nginx = proxy.spawn(&script.replace("127.0.0.1:8000", &front));
     let answers = |status: &str| {

@@ -95,7 +95,8 @@ async fn until(what: &str, condition: impl AsyncFn() -> bool) {
 
 /// Returns the members that `node` considers alive, and the statuses of the others.
 async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
-    let (mut alive, mut others) = (Vec::new(), BTreeMap::new());
+    let mut alive = Vec::new();
+    let mut others = BTreeMap::new();
     for member in node.members().await.expect("the node is running") {
         match member.status {
             Status::Alive => alive.push(member.id),
@@ -116,7 +117,8 @@ async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
             if held == alive {
                 break;
             }
-            let (id, count) = (node.id(), alive.len());
+            let id = node.id();
+            let count = alive.len();
             assert!(
                 Instant::now() < end,
                 "{id} should list {count} alive members but lists {}; others: {others:?}",
@@ -259,7 +261,8 @@ async fn partitioned_halves_converge_after_healing() {
     let _alone = ALONE.lock().await;
     let cluster = Cluster::start().await;
     // Alternate the nodes, so that the partition crosses every branch of the tree.
-    let (mut left, mut right) = (Vec::new(), Vec::new());
+    let mut left = Vec::new();
+    let mut right = Vec::new();
     for (at, node) in cluster.nodes.iter().enumerate() {
         if at % 2 == 0 { left.push(node.clone()) } else { right.push(node.clone()) }
     }

@@ -71,7 +71,8 @@ pub(crate) async fn routes(node: &NodeHandle) -> Vec<(String, String, &'static s
 async fn foreign_origin_cannot_read_or_write() {
     let node = node("careful").start().await.expect("start");
     node.set("secret", "s3cret").await.expect("set");
-    let (tuning, version) = (node.tuning().await, node.entry("secret").await.expect("the node is running"));
+    let tuning = node.tuning().await;
+    let version = node.entry("secret").await.expect("the node is running");
     for (method, path, body) in routes(&node).await {
         let mut visitors = visitors(&node);
         if method == "GET" {
@@ -182,7 +183,8 @@ async fn listed_origin_is_allowed() {
 async fn proxied_request_requires_a_cluster_key() {
     let keys = Keys::from(Key::random());
     let bearer = format!("Bearer {}", keys.token(CLUSTER, Role::Read, Duration::from_secs(60)));
-    let (without, with) = (node("without"), node("with").keys(keys));
+    let without = node("without");
+    let with = node("with").keys(keys);
     let headers = [("x-forwarded-for", "192.0.2.7"), ("authorization", &bearer)];
     let answer = request(&without.start().await.expect("start"), "GET", "/api/v1/status", &headers, "").await;
     check_problem(&answer, 403, "no-key", "rumormill keygen");

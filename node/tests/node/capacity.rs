@@ -111,14 +111,16 @@ fn nearly_full_store_is_reported_in_the_log_and_in_status() {
     };
     let (level, table) = fill_to(799);
     assert_eq!(level, "ok");
-    assert!(table.contains("79% used") && !table.contains("FULL"), "{table}");
+    assert!(table.contains("79% used"), "{table}");
+    assert!(!table.contains("FULL"), "{table}");
     for bytes in [800, 790, 900] {
         let (level, table) = fill_to(bytes);
         assert_eq!((level == "nearly_full", table.contains("NEARLY FULL")), (bytes >= 800, bytes >= 800));
     }
     let (level, table) = fill_to(1_000);
     assert_eq!(level, "full");
-    assert!(table.contains("FULL") && table.contains("store_bytes_max"), "{table}");
+    assert!(table.contains("FULL"), "{table}");
+    assert!(table.contains("store_bytes_max"), "{table}");
     assert_eq!(fill_to(100).0, "ok");
     until("the recovery to be logged", || node.logged("the store has free capacity again"));
     assert_eq!(node.times_logged("the store is nearly full"), 1);
@@ -195,7 +197,8 @@ mod memory {
         let responses = (0..200).flat_map(|batch| connection.send_all("PUT", batch * 100..(batch + 1) * 100));
         let (keys, (code, body)) =
             responses.enumerate().find(|(_, (code, _))| *code != 200).expect("a rejected write");
-        assert!(code == 507 && body.contains("store_memory_max"), "{code}: {body}");
+        assert_eq!(code, 507, "{code}: {body}");
+        assert!(body.contains("store_memory_max"), "{code}: {body}");
         until("all keys to be replicated", || (status(&second)["store"]["keys"] == keys).then_some(()));
         for (node, before) in nodes {
             let growth = anonymous_memory(node) - before;

@@ -73,7 +73,8 @@ async fn stopped_node_is_down_and_alive_again_after_restart() {
     nodes[2].increment("hits", 3).await.expect("increment");
     all_read(&nodes, "hits", &json!(3)).await;
     let gone = nodes.pop().expect("three nodes");
-    let (id, address) = (gone.id().clone(), gone.local_addr());
+    let id = gone.id().clone();
+    let address = gone.local_addr();
     gone.shutdown().await;
     assert!(gone.status().await.is_err(), "a stopped node returns an error");
     for node in &nodes {

@@ -34,7 +34,8 @@ async fn idle_connection_flood_does_not_block_clients() {
             None => node(name),
         };
         let target = build("besieged").start().await.expect("the node starts");
-        let (mut siege, open) = (JoinSet::new(), Arc::<AtomicUsize>::default());
+        let mut siege = JoinSet::new();
+        let open = Arc::<AtomicUsize>::default();
         for at in 0..2 * STRANGERS_MAX {
             let payload: &[u8] = [&b""[..], b"GET / HTTP/1.1\r\nhost: ", b"\x16\x03\x01"][at % 3];
             siege.spawn(flood(target.local_addr(), payload, open.clone()));
@@ -73,7 +74,8 @@ async fn token_clients_cannot_exhaust_connections_of_key_holders() {
     // Connect concurrently, because the node closes idle connections and would free capacity over time.
     let mut siege = JoinSet::new();
     for _ in 0..CONNECTIONS_MAX {
-        let (target, request) = (target.local_addr(), request.clone());
+        let target = target.local_addr();
+        let request = request.clone();
         siege.spawn(async move {
             let mut stream = TcpStream::connect(target).await.expect("the node listens");
             stream.write_all(request.as_bytes()).await.expect("the peer reads");

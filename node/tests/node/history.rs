@@ -179,7 +179,8 @@ async fn recent_changes_are_paged_from_newest_to_oldest() {
         node.set(key, value).await.expect("set");
     }
     node.delete("app/b").await.expect("delete");
-    let (mut listed, mut path) = (Vec::new(), Some(String::new()));
+    let mut listed = Vec::new();
+    let mut path = Some(String::new());
     while let Some(before) = path {
         let page = format!("/api/v1/history/changes?prefix=app/&limit=3{before}");
         let page = request(&node, "GET", &page, &[], "").await.json();
@@ -206,7 +207,8 @@ async fn dry_run_changes_nothing_and_its_plan_detects_later_writes() {
     let planned = node.rollback_prefix(request.clone()).await.expect("the dry run succeeds");
     assert_eq!((planned.applied, planned.changes.len(), node.get("k").await), (false, 1, Ok(Some(2.into()))));
     node.set("k", 3).await.expect("set");
-    (request.dry_run, request.plan) = (false, Some(planned.plan));
+    request.dry_run = false;
+    request.plan = Some(planned.plan);
     assert_eq!(node.rollback_prefix(request).await, Err(HistoryError::PlanChanged));
 }
 

@@ -177,8 +177,8 @@ async fn the_configuration_is_patched_field_by_field() {
 
 #[tokio::test]
 async fn join_and_leave_routes_change_membership() {
-    let (here, there) =
-        (node("here").start().await.expect("start"), node("there").start().await.expect("start"));
+    let here = node("here").start().await.expect("start");
+    let there = node("there").start().await.expect("start");
     let body = json!({ "url": there.url() }).to_string();
     let answer = request(&here, "POST", "/api/v1/join", &[], &body).await;
     assert_eq!((answer.status, answer.json()), (200, json!({ "found": "there" })));
@@ -218,7 +218,8 @@ async fn the_trace_can_be_fetched() {
     let known = times(&trace)[rumormill_node::events::RECENT_MAX - 20];
     let rest = request(&node, "GET", &format!("/api/v1/trace?after_us={known}"), &[], "").await.json();
     let rest = times(&rest);
-    assert!((1..=1_000).contains(&rest.len()) && rest.iter().all(|at| *at > known), "{known}: {rest:?}");
+    assert!((1..=1_000).contains(&rest.len()), "{known}: {rest:?}");
+    assert!(rest.iter().all(|at| *at > known), "{known}: {rest:?}");
     assert_eq!(request(&node, "GET", "/api/v1/trace?after=1", &[], "").await.status, 400);
 }
 

@@ -123,9 +123,11 @@ async fn persistent_instances_are_restored_before_the_first_call() {
     let start = async || node("saved").data_dir(&directory).start().await.expect("start");
     let first = start().await;
     let mut saved = shop(1);
-    (saved.persist, saved.labels, saved.weights) =
-        (true, Some(vec!["b".into(), "a".into()]), Some(Weights::new(3, 1)));
-    (saved.check, saved.service.ttl_ms) = (Some(TtlCheck::new("ttl")), Some(600_000));
+    saved.persist = true;
+    saved.labels = Some(vec!["b".into(), "a".into()]);
+    saved.weights = Some(Weights::new(3, 1));
+    saved.check = Some(TtlCheck::new("ttl"));
+    saved.service.ttl_ms = Some(600_000);
     first.register(shop(2)).await.expect("register");
     first.flush().await.expect("flush");
     assert!(!directory.join("instances.json").exists(), "nothing is persistent yet");
@@ -166,7 +168,8 @@ async fn failed_write_of_instances_is_reported_and_retried() {
 
 #[test]
 fn persist_flag_keeps_an_instance_after_a_kill() {
-    let (directory, listen) = (data_directory("instances-killed").display().to_string(), free_ports(1));
+    let directory = data_directory("instances-killed").display().to_string();
+    let listen = free_ports(1);
     let peer = Process::start("peer", "127.0.0.1:0", &[]);
     let start = || Process::start("killed", &listen, &["--data-dir", &directory, "--join", &peer.url]);
     let ids = |node: &Process| -> Vec<Value> {
@@ -211,19 +214,21 @@ fn cli_warns_of_replaced_ports_and_host_names() {
     assert_eq!(run("service add shop --port 1").1, "");
     assert_eq!(run("service add shop --port 1 --health down").1, "");
     let warning = run("service add shop --port 2").1;
-    assert!(
-        warning.starts_with("warning: ") && warning.contains("port 1") && warning.contains("--id"),
-        "{warning}"
-    );
+    assert!(warning.starts_with("warning: "), "{warning}");
+    assert!(warning.contains("port 1"), "{warning}");
+    assert!(warning.contains("--id"), "{warning}");
     let (table, warning) = run("service add shop --port 3 --id host:shop/3");
-    assert!(warning.is_empty() && table.lines().count() == 3 && table.contains("host:shop/3"), "{table}");
+    assert!(warning.is_empty(), "{table}");
+    assert_eq!(table.lines().count(), 3, "{table}");
+    assert!(table.contains("host:shop/3"), "{table}");
     assert!(run("service add db --address pg.example.com").1.contains("use an IP address"));
     assert_eq!(run("service add db --address 192.0.2.1").1, "");
     assert_eq!(run("service remove shop").0.lines().count(), 2);
     fails(&["service", "remove", "shop", "--url", &node.url], 3, &["host:shop/3"]);
     run("service add shop --id other");
     let remaining = run("service remove host:shop/3").0;
-    assert!(remaining.contains("other") && !remaining.contains("db"), "{remaining}");
+    assert!(remaining.contains("other"), "{remaining}");
+    assert!(!remaining.contains("db"), "{remaining}");
 }
 
 #[tokio::test]

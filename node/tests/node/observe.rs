@@ -125,7 +125,8 @@ async fn observer_gets_snapshot_then_updates() {
 async fn observer_queries_and_configures_other_members() {
     let nodes = cluster(3, |builder| builder.zone_tag("region")).await;
     let mut observer = Observer::of(&nodes[0]).await;
-    let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
+    let here = nodes[0].id().clone();
+    let there = nodes[2].id().clone();
     nodes[2].publish(rumormill_core::Service::new("web")).await.expect("valid");
     nodes[2].set("seen", 1).await.expect("valid");
     let tag = observer.request(900, Command::Query { at: here.clone(), query: PeerQuery::ZoneTag }).await;
@@ -155,7 +156,8 @@ async fn observer_queries_and_configures_other_members() {
         assert_eq!(config["fanout"], 1);
         let trace = shown(observer.request(id + 3, look(PeerQuery::Trace { after_us: 0 })).await);
         let text = trace.to_string();
-        assert!(!text.contains("\"round\"") && !text.contains("\"sent\""), "{text}");
+        assert!(!text.contains("\"round\""), "{text}");
+        assert!(!text.contains("\"sent\""), "{text}");
         until("a noted round", async || {
             let records = asked.trace().await.expect("the node is running");
             let is_round = |event: &TraceEvent| matches!(event, TraceEvent::Node(Event::Round { .. }));
@@ -164,7 +166,8 @@ async fn observer_queries_and_configures_other_members() {
         .await;
         let recent = shown(observer.request(id + 6, look(PeerQuery::Recent { after_us: 0 })).await);
         assert!(recent["records"].to_string().contains("\"round\""), "{recent}");
-        assert!(recent["ahead_us"].is_i64() && recent["members"] == json!([]), "{recent}");
+        assert!(recent["ahead_us"].is_i64(), "{recent}");
+        assert!(recent["members"] == json!([]), "{recent}");
         let versions = async |observer: &mut Observer, id, key: &str| {
             shown(observer.request(id, look(PeerQuery::Versions { key: key.to_owned() })).await)
         };
@@ -385,7 +388,8 @@ async fn tracing_ends_with_the_last_observer() {
 async fn past_query_returns_members_and_full_trace() {
     let nodes = cluster(3, |builder| builder).await;
     let mut observer = Observer::of(&nodes[0]).await;
-    let (here, there) = (nodes[0].id().clone(), nodes[2].id().clone());
+    let here = nodes[0].id().clone();
+    let there = nodes[2].id().clone();
     let past = async |observer: &mut Observer, id, at: &NodeId| -> PastView {
         match observer.request(id, Command::Query { at: at.clone(), query: PeerQuery::Past }).await {
             Reply::Shown(value) => serde_json::from_value(value).expect("a past"),
@@ -469,7 +473,8 @@ async fn facts_distinguish_writes_deletes_and_expiries() {
     until("the value to expire", async || (!has("short").await).then_some(())).await;
 
     let mut observer = Observer::of(&nodes[0]).await;
-    let (mut changes, mut applied) = (Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut applied = Vec::new();
     for fact in facts_at(&mut observer, &nodes[1]).await {
         match fact {
             Fact::Changed { key, cause, write, from, .. } => {
@@ -495,8 +500,10 @@ async fn facts_distinguish_writes_deletes_and_expiries() {
 
 #[tokio::test]
 async fn repair_reports_superseded_writes_as_one_applied_range() {
-    let (first, late) = (node("first").start().await, node("late").start().await);
-    let (first, late) = (first.expect("the node starts"), late.expect("the node starts"));
+    let first = node("first").start().await;
+    let late = node("late").start().await;
+    let first = first.expect("the node starts");
+    let late = late.expect("the node starts");
     for value in 1..=50 {
         first.set("key", value).await.expect("set");
     }

@@ -18,7 +18,9 @@ async fn ownership_is_balanced_and_only_lost_nodes_keys_move() {
         "the order is stable across versions"
     );
     let mut after = before.clone();
-    (after[0].status, after[1].address, after[2].status) = (Status::Down, None, Status::Suspect);
+    after[0].status = Status::Down;
+    after[1].address = None;
+    after[2].status = Status::Suspect;
     let mut firsts = Vec::new();
     for key in (0..5_000).map(|number| format!("job/{number}")) {
         let mut order = owners(&key, 5, &before);

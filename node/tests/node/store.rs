@@ -117,8 +117,8 @@ async fn full_store_accepts_only_deletes() {
 
 #[tokio::test]
 async fn member_events_report_join_and_leave() {
-    let (here, there) =
-        (node("here").start().await.expect("start"), node("there").start().await.expect("start"));
+    let here = node("here").start().await.expect("start");
+    let there = node("there").start().await.expect("start");
     let mut events = here.member_events().await.expect("follow");
     there.join(&here.url()).await.expect("an address");
     let mut statuses = Vec::new();
@@ -214,7 +214,8 @@ async fn key_listing_is_paginated() {
     for key in ["a", "p/1", "p/2", "p/3", "p/4", "p/5", "q"] {
         node.set(key, key).await.expect("set");
     }
-    let (mut seen, mut path) = (Vec::new(), "/api/v1/keys?prefix=p/&limit=2".to_owned());
+    let mut seen = Vec::new();
+    let mut path = "/api/v1/keys?prefix=p/&limit=2".to_owned();
     loop {
         let page = request(&node, "GET", &path, &[], "").await.json();
         let keys = page["keys"].as_array().expect("a list").clone();

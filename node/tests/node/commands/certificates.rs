@@ -24,10 +24,13 @@ fn cli_needs_no_client_certificate_and_reports_expiry() {
 
 #[test]
 fn invalid_tls_options_are_rejected_at_startup() {
-    let (ca, run) = (Authority::new("lacking"), ["run", "--listen", "127.0.0.1:0"]);
-    let (one, other) = (ca.sign("one", in_days(90)), ca.sign("other", in_days(90)));
-    let (cert, key, authority) =
-        (text(&one.cert), text(&one.key), one.ca.as_deref().map(text).expect("CA file"));
+    let ca = Authority::new("lacking");
+    let run = ["run", "--listen", "127.0.0.1:0"];
+    let one = ca.sign("one", in_days(90));
+    let other = ca.sign("other", in_days(90));
+    let cert = text(&one.cert);
+    let key = text(&one.key);
+    let authority = one.ca.as_deref().map(text).expect("CA file");
     let check = |flags: &[&str], parts: &[&str]| fails(&[&run, flags].concat(), 2, parts);
     check(&["--tls-cert", cert], &["--tls-cert: ", "'tls.key'", "must be set together"]);
     check(&["--tls-ca", authority], &["--tls-ca: ", "'tls.cert' and 'tls.key'"]);

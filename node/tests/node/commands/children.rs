@@ -41,7 +41,8 @@ fn second_signal_kills_the_whole_command_and_is_a_failure() {
         fixture.wait_for_text("pids", "\n");
         assert_eq!(force_stop(&fixture, process), Some(1), "{command}");
         let log = fixture.read("log");
-        assert!(log.contains("'sh' was killed") && !log.contains("retrying"), "{log}");
+        assert!(log.contains("'sh' was killed"), "{log}");
+        assert!(!log.contains("retrying"), "{log}");
     }
 }
 

@@ -60,7 +60,8 @@ fn failure_to_start_a_thread_is_an_error() {
             .expect("run rumormill");
         let stderr = text(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{command:?}: {stderr}");
-        assert!(stderr.starts_with("error: failed to start") && stderr.contains("ulimit -u"), "{stderr}");
+        assert!(stderr.starts_with("error: failed to start"), "{stderr}");
+        assert!(stderr.contains("ulimit -u"), "{stderr}");
     }
 }
 

@@ -46,7 +46,8 @@ fn counter_scenario_converges_to_exact_sum() {
         let arguments = [&["--nodes", "3", "--listen", &listen, "--scenario", "counter"], processes].concat();
         let (_demo, mut out, _) = start_demo(&arguments);
         let text = read_to(&mut out, "Try it yourself");
-        assert!(text.contains("n3    300") && text.contains("All nodes agree: 3 × 100 = 300."), "{text}");
+        assert!(text.contains("n3    300"), "{text}");
+        assert!(text.contains("All nodes agree: 3 × 100 = 300."), "{text}");
         let read = value(&["get", "demo/hits", "--json", "--url", &format!("http://{listen}")]);
         assert_eq!(read["value"], 300);
     }
@@ -71,7 +72,8 @@ fn config_scenario_notifies_all_watchers() {
     let (_demo, mut out, _) = start_demo(&["--nodes", "3", "--listen", &listen, "--scenario", "config"]);
     let text = read_to(&mut out, "Try it yourself");
     assert_eq!(text.matches("received it after").count(), 4 * 3, "{text}");
-    assert!(text.contains("n1 received it after") && text.contains("from n1"), "{text}");
+    assert!(text.contains("n1 received it after"), "{text}");
+    assert!(text.contains("from n1"), "{text}");
     succeeds(&["set", "demo/mode", "blue", "--url", &format!("http://{listen}")]);
     let text = read_to(&mut out, "  n3: demo/mode");
     assert!(text.contains("demo/mode = \"blue\""), "{text}");

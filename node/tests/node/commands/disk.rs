@@ -69,7 +69,8 @@ fn durable_writes_survive_killing_all_nodes() {
         let writers: Vec<_> = nodes
             .iter()
             .map(|node| {
-                let (url, acknowledged) = (node.url.clone(), acknowledged.clone());
+                let url = node.url.clone();
+                let acknowledged = acknowledged.clone();
                 thread::spawn(move || write_until_node_exits(&url, round, &acknowledged))
             })
             .collect();
@@ -125,7 +126,8 @@ fn restarted_cluster_rejoins_and_keeps_revocations() {
     let [a, b] = [("a", 0), ("b", 1)]
         .map(|(name, at)| Process::start_with_data(name, &listen[at], &directories[at], &[]));
     // Send the request immediately, before the node can have received the revocation from its peer.
-    let (url, token) = (a.url.as_str(), token.trim());
+    let url = a.url.as_str();
+    let token = token.trim();
     fails(&["set", "evil", "1", "--url", url, "--token", token], 1, &["the token was revoked"]);
     a.holds("b", "alive");
     b.holds("a", "alive");
@@ -155,7 +157,8 @@ fn removed_state_file_is_rewritten() {
     let node = Process::start_with_data("a", "127.0.0.1:0", &data, &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let write = |key: &str| {
-        let (path, body) = (format!("keys/{key}?durable=true"), json!({ "value": 1 }));
+        let path = format!("keys/{key}?durable=true");
+        let body = json!({ "value": 1 });
         runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &path, Some(&body))).is_ok()
     };
     assert!(write("before"));
@@ -177,7 +180,8 @@ fn removed_state_file_is_rewritten() {
 
 #[test]
 fn binary_value_survives_backup_and_restore() {
-    let (old, new) = (Process::start("old", "127.0.0.1:0", &[]), Process::start("new", "127.0.0.1:0", &[]));
+    let old = Process::start("old", "127.0.0.1:0", &[]);
+    let new = Process::start("new", "127.0.0.1:0", &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let put = |node: &Process, key: &str, body: Value| {
         runtime.block_on(client(&node.url).send::<Value>(Method::PUT, &format!("keys/{key}"), Some(&body)))
@@ -206,7 +210,8 @@ fn binary_value_survives_backup_and_restore() {
     assert_eq!((&restored["written"], &restored["replaced"]), (&json!(2), &json!(1)), "{restored}");
     for (key, value, binary) in values {
         let read = new.request(&["get", key]);
-        assert!(read["value"] == value && (read["binary"] == true) == binary, "{key}");
+        assert!(read["value"] == value, "{key}");
+        assert!((read["binary"] == true) == binary, "{key}");
     }
 }
 

@@ -70,11 +70,8 @@ fn failing_scenario_is_printed_if_it_cannot_be_saved() {
     let output = command.current_dir(&place).env("TMPDIR", &place).output().expect("run rumormill");
     let stderr_text = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{stderr_text}");
-    assert!(
-        stderr_text.contains("could not be saved; its content follows")
-            && stderr_text.contains("\"seed\": 7"),
-        "{stderr_text}"
-    );
+    assert!(stderr_text.contains("could not be saved; its content follows"), "{stderr_text}");
+    assert!(stderr_text.contains("\"seed\": 7"), "{stderr_text}");
     let report: Value = serde_json::from_slice(&output.stdout).expect("one value");
     let failure = report["failure"].as_object().expect("failure object");
     assert_eq!(failure["violation"]["property"], "counters");

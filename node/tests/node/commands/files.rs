@@ -95,7 +95,8 @@ fn dash_reads_from_stdin() {
         assert_eq!(succeeds(&[&["get", "color", "--no-newline"][..], &url].concat()), expected);
     }
     let set = piped(&[&["set", "n", "-", "--value-json"][..], &url].concat(), b"[1,\n2]\n");
-    assert!(set.status.success() && node.request(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");
+    assert!(set.status.success(), "{set:?}");
+    assert!(node.request(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");
     let listed = piped(&["run", "--config", "-", "--print-config"], b"fanout = 4\n");
     assert!(text(&listed.stdout).contains("fanout: 4 "), "{listed:?}");
 }
@@ -129,7 +130,8 @@ fn tilde_is_expanded_after_equals_sign() {
     let _ = std::fs::remove_dir_all(&home);
     let made =
         rumormill(&["keygen", "--key-file=~/none/key"]).env("HOME", &home).output().expect("run rumormill");
-    assert!(made.status.success() && home.join("none").join("key").is_file(), "{made:?}");
+    assert!(made.status.success(), "{made:?}");
+    assert!(home.join("none").join("key").is_file(), "{made:?}");
     fails(&["keygen", "--key-file", "$HOME/key"], 2, &["not expanded in '$HOME/key'"]);
 }
 
@@ -161,7 +163,8 @@ fn environment_values_are_parsed_leniently() {
 /// Large numeric identifiers must not lose precision.
 #[test]
 fn numbers_keep_every_digit() {
-    let (digits, node) = ("12345678901234567890123", Process::start("counts", "127.0.0.1:0", &[]));
+    let digits = "12345678901234567890123";
+    let node = Process::start("counts", "127.0.0.1:0", &[]);
     let url = ["--url", &node.url];
     let request = |arguments: &[&str]| succeeds(&[arguments, &url].concat());
     assert_eq!(request(&["set", "id", digits, "--value-json"]), format!("id = {digits}\n"));

@@ -56,7 +56,8 @@ struct Stalled {
 
 impl Stalled {
     async fn start(configure: impl Fn(NodeBuilder) -> NodeBuilder) -> Self {
-        let (faults, revoked) = (Faults::new(), token(Role::Write));
+        let faults = Faults::new();
+        let revoked = token(Role::Write);
         let limiter = LimiterConfig::Bucket { capacity: 8, refill_per_s: 20, reserve: 2 };
         let builder = |name| {
             let builder = Node::builder().name(name).listen("127.0.0.1:0").faults(faults.clone());
@@ -172,7 +173,8 @@ async fn revoked_token_is_never_accepted_during_the_first_sync() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_on_a_syncing_node_does_not_double_a_counter() {
     let Stalled { source, node, faults, .. } = Stalled::start(|builder| builder.keys(keys())).await;
-    let (backup, url) = (write_file("counter", COUNTER_BACKUP), node.url());
+    let backup = write_file("counter", COUNTER_BACKUP);
+    let url = node.url();
     block_in_place(|| {
         fails(&["restore", &backup, "--url", &url], 1, &["cannot restore: the node is syncing"])
     });
@@ -190,7 +192,8 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
     support::until("the timeout", async || (state(&node).await == SyncState::Incomplete).then_some(())).await;
     assert_eq!(request(&node, "GET", "/readyz", &[], "").await.status, 200);
     check_problem(&request(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");
-    let (backup, url) = (write_file("forced", COUNTER_BACKUP), node.url());
+    let backup = write_file("forced", COUNTER_BACKUP);
+    let url = node.url();
     block_in_place(|| {
         assert!(succeeds(&["status", "--url", &url]).contains("DATA IS MISSING"));
         fails(&["backup", "--url", &url], 1, &["the node is incomplete", "--force"]);
@@ -204,12 +207,14 @@ async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced()
 
 #[test]
 fn revocations_are_exported_on_request_and_restored_by_an_admin() {
-    let (old, revoked) = (Process::start("old", "127.0.0.1:0", &[]), token(Role::Write));
+    let old = Process::start("old", "127.0.0.1:0", &[]);
+    let revoked = token(Role::Write);
     old.request(&["set", "k", "v"]);
     old.request(&["revoke", &revoked]);
     let plain = output(&["backup", "--url", &old.url]);
     assert_eq!(text(&plain.stdout), "{\"key\":\"k\",\"kind\":\"register\",\"value\":\"v\"}\n");
-    assert!(plain.status.success() && text(&plain.stderr).contains("--revocations"), "{plain:?}");
+    assert!(plain.status.success(), "{plain:?}");
+    assert!(text(&plain.stderr).contains("--revocations"), "{plain:?}");
     let backup = write_file("revocations", &succeeds(&["backup", "--revocations", "--url", &old.url]));
 
     let new = Process::start("new", "127.0.0.1:0", &[]);

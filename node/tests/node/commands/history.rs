@@ -62,7 +62,8 @@ fn refused_prefix_rollback_names_a_usable_time() {
     let node = Fixture::new("rollback-earliest", "");
     node.run("rumormill set app/new 1");
     let refusal = node.run("! rumormill rollback --prefix app/ --to 1h 2>&1");
-    assert!(refusal.contains("history --prefix app/") && refusal.contains("rollback KEY"), "{refusal}");
+    assert!(refusal.contains("history --prefix app/"), "{refusal}");
+    assert!(refusal.contains("rollback KEY"), "{refusal}");
     let time = refusal.split("--to ").nth(1).and_then(|rest| rest.split(';').next()).expect("a timestamp");
     let done = node.run(&format!("rumormill rollback --prefix app/ --to {time} --yes"));
     assert!(done.ends_with("rolled back 1 key\n"), "{done}");

@@ -21,17 +21,17 @@ fn keygen_writes_default_path_and_never_overwrites() {
     };
     let path = home.join("rumormill").join("key");
     let made = keygen(&[]);
-    assert!(
-        made.status.success() && text(&made.stdout).contains(path.to_str().expect("valid UTF-8")),
-        "{made:?}"
-    );
+    assert!(made.status.success(), "{made:?}");
+    assert!(text(&made.stdout).contains(path.to_str().expect("valid UTF-8")), "{made:?}");
     let first = fs::read_to_string(&path).expect("read key file");
     let again = keygen(&[]);
-    assert!(!again.status.success() && text(&again.stderr).contains("--add"), "{again:?}");
+    assert!(!again.status.success(), "{again:?}");
+    assert!(text(&again.stderr).contains("--add"), "{again:?}");
     assert_eq!(fs::read_to_string(&path).expect("read key file"), first);
     assert!(keygen(&["--add"]).status.success());
     let both = fs::read_to_string(&path).expect("read key file");
-    assert!(both.starts_with(first.trim_end()) && both.len() > first.len(), "{both}");
+    assert!(both.starts_with(first.trim_end()), "{both}");
+    assert!(both.len() > first.len(), "{both}");
     file::read(&path).expect("parse both keys");
 }
 
@@ -86,7 +86,8 @@ fn keyring_lists_nodes_that_depend_on_old_key() {
     assert_eq!(keys.len(), 2, "{ring}");
     let needed: Vec<_> =
         keys.iter().filter(|key| key["only_key_of"] == serde_json::json!(["second"])).collect();
-    assert!(needed.len() == 1 && needed[0]["nodes"] == 2, "{ring}");
+    assert_eq!(needed.len(), 1, "{ring}");
+    assert_eq!(needed[0]["nodes"], 2, "{ring}");
     drop(second);
 }
 

@@ -92,10 +92,8 @@ fn newer_node_exits_with_1_on_name_conflict() {
     let mut stderr_text = String::new();
     second.0.stderr.take().expect("piped").read_to_string(&mut stderr_text).expect("valid UTF-8");
     assert_eq!(ended.code(), Some(1), "{stderr_text}");
-    assert!(
-        stderr_text.contains("error: the cluster has another node") && stderr_text.contains("--name"),
-        "{stderr_text}"
-    );
+    assert!(stderr_text.contains("error: the cluster has another node"), "{stderr_text}");
+    assert!(stderr_text.contains("--name"), "{stderr_text}");
     assert_eq!(first.request(&["status"])["status"], "alive", "the older node keeps running");
 }
 

@@ -146,7 +146,8 @@ fn unreachable_seed_is_logged_once() {
 fn node_with_unreachable_seeds_eventually_becomes_ready() {
     let node = Process::start("first", "127.0.0.1:0", &["--insecure", "--join", "http://127.0.0.1:9"]);
     let (status, answer) = http(&node.url, "GET", "/readyz", "").expect("a response");
-    assert!(status == 503 && answer.contains("has not reached a peer yet"), "{answer}");
+    assert_eq!(status, 503, "{answer}");
+    assert!(answer.contains("has not reached a peer yet"), "{answer}");
     until("the node to be ready", || (code(&node.url, "GET", "/readyz", "") == Some(200)).then_some(()));
 }
 
@@ -194,11 +195,11 @@ fn watchers_cannot_exhaust_file_descriptors() {
         })
         .collect();
     let count = |answer: &str| answers.iter().filter(|other| *other == answer).count();
-    let (watching, refused) = (count("HTTP/1.1 200"), count("HTTP/1.1 503"));
-    assert!(
-        watching > 0 && refused > 0 && watching + refused == 80,
-        "{watching} watches accepted, {refused} rejected"
-    );
+    let watching = count("HTTP/1.1 200");
+    let refused = count("HTTP/1.1 503");
+    assert!(watching > 0, "{watching} watches accepted, {refused} rejected");
+    assert!(refused > 0, "{watching} watches accepted, {refused} rejected");
+    assert_eq!(watching + refused, 80, "{watching} watches accepted, {refused} rejected");
     assert_eq!(code(&node.url, "GET", "/healthz", ""), Some(200));
     assert_eq!(code(&node.url, "PUT", "/api/v1/keys/k", r#"{"value": 1}"#), Some(200));
     let late = Process::start("late", "127.0.0.1:0", &["--insecure", "--join", &node.url]);
@@ -415,7 +416,8 @@ fn report_covers_all_nodes_and_omits_secrets() {
     first.holds("second", "alive");
     second.request(&["set", "password", "s3cret"]);
     let report = succeeds(&["report", "--url", &first.url]);
-    assert!(!report.contains("s3cret") && !report.contains("rmk1"), "{report}");
+    assert!(!report.contains("s3cret"), "{report}");
+    assert!(!report.contains("rmk1"), "{report}");
     let report: Value = serde_json::from_str(&report).expect("JSON");
     for (at, name) in ["first", "second"].iter().enumerate() {
         let node = &report["nodes"][at];
@@ -541,7 +543,8 @@ async fn check_released_memory(arguments: &[&str], history_kb: u64) {
     let value = json!({ "value": "x".repeat(8_000) });
     let each = async |method: Method, body: Option<&Value>| {
         let sent = stream::iter(0..4_000).map(|key| {
-            let (method, path) = (method.clone(), format!("keys/{key}"));
+            let method = method.clone();
+            let path = format!("keys/{key}");
             async move { client.send::<Value>(method, &path, body).await }
         });
         sent.buffer_unordered(32).for_each(async |sent| drop(sent.expect("request succeeds"))).await;
@@ -550,7 +553,8 @@ async fn check_released_memory(arguments: &[&str], history_kb: u64) {
     let full = held();
     each(Method::DELETE, None).await;
     let empty = held();
-    assert!(full > 32_000 && empty < full / 2 + history_kb, "{full} kB, then {empty} kB");
+    assert!(full > 32_000, "{full} kB, then {empty} kB");
+    assert!(empty < full / 2 + history_kb, "{full} kB, then {empty} kB");
 }
 
 /// A node that listens on `localhost` must be reachable at 127.0.0.1, even if the name resolves to `::1`

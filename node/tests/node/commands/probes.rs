@@ -87,11 +87,13 @@ fn https_check_verifies_the_certificate() {
     // `openssl req -x509` also marks a self-signed certificate as a CA.
     let self_signed = |until: i32| {
         let mut params = params("ca.test");
-        (params.is_ca, params.not_after) =
-            (IsCa::Ca(BasicConstraints::Unconstrained), date_time_ymd(until, 1, 1));
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = date_time_ymd(until, 1, 1);
         CertifiedIssuer::self_signed(params, key()).expect("sign a certificate")
     };
-    let (ca, other, expired) = (self_signed(4000), self_signed(4000), self_signed(2001));
+    let ca = self_signed(4000);
+    let other = self_signed(4000);
+    let expired = self_signed(2001);
     for (file, issuer) in [("ca.pem", &ca), ("other.pem", &other), ("expired.pem", &expired)] {
         fixture.write(file, &pem(issuer.der()));
     }
@@ -99,7 +101,8 @@ fn https_check_verifies_the_certificate() {
         let key = key();
         serve_tls(params(name).signed_by(&key, &ca).expect("sign a certificate").der(), &key, version)
     };
-    let (by_address, by_name) = (issued("127.0.0.1", &TLS12), issued("shop.test", &TLS13));
+    let by_address = issued("127.0.0.1", &TLS12);
+    let by_name = issued("shop.test", &TLS13);
     let [pinned, outdated] = [&other, &expired].map(|it| serve_tls(it.der(), it.key(), &TLS13));
     let version_1 = serve_tls(&as_version_1(ca.der()), ca.key(), &TLS13);
     let cases = [

@@ -17,7 +17,8 @@ pub(super) fn becomes(fixture: &Fixture, name: &str, health: &str, reason: &str)
 #[test]
 fn http_and_tcp_checks_track_server_health() {
     let server = Fixture::new("checked", "");
-    let (url, address) = (&server.node.url, server.node.listen());
+    let url = &server.node.url;
+    let address = server.node.listen();
     let services = json!({ "services": [
         { "name": "web", "port": 80, "tags": ["V=2"], "check": { "http": format!("{url}/healthz"), "interval_ms": 100 } },
         { "name": "locked", "check": { "http": format!("{url}/metrics"), "interval_ms": 100 } },

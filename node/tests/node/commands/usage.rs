@@ -7,12 +7,15 @@ fn completions_and_man_pages_are_generated() {
         [("bash", "complete -F"), ("zsh", "#compdef rumormill"), ("fish", "complete -c rumormill")]
     {
         let script = succeeds(&["completions", shell]);
-        assert!(script.contains(part) && script.contains("completions"), "{shell}: {script}");
+        assert!(script.contains(part), "{shell}: {script}");
+        assert!(script.contains("completions"), "{shell}: {script}");
     }
     let page = succeeds(&["man"]);
-    assert!(page.contains(".TH rumormill 1") && page.contains("rumormill\\-run(1)"), "{page}");
+    assert!(page.contains(".TH rumormill 1"), "{page}");
+    assert!(page.contains("rumormill\\-run(1)"), "{page}");
     let page = succeeds(&["man", "sim", "spread"]);
-    assert!(page.contains(".SH OPTIONS") && page.contains("fanout"), "{page}");
+    assert!(page.contains(".SH OPTIONS"), "{page}");
+    assert!(page.contains("fanout"), "{page}");
     fails(&["man", "dmeo"], 2, &["'dmeo'", "demo"]);
 }
 
@@ -47,12 +50,9 @@ fn usage_errors_exit_with_2_and_list_valid_input() {
     let open = ["run", "--listen", "0.0.0.0:0", "--advertise", "http://192.0.2.7:1"];
     let output = rumormill(&open).env("XDG_CONFIG_HOME", "/nowhere").output().expect("run rumormill");
     let stderr_text = text(&output.stderr);
-    assert!(
-        output.status.code() == Some(2)
-            && stderr_text.contains("rumormill keygen")
-            && stderr_text.contains("--insecure"),
-        "{stderr_text}"
-    );
+    assert!(output.status.code() == Some(2), "{stderr_text}");
+    assert!(stderr_text.contains("rumormill keygen"), "{stderr_text}");
+    assert!(stderr_text.contains("--insecure"), "{stderr_text}");
     fails(&["get", ""], 2, &["must not be empty"]);
     fails(&["status", "--url", "https://x"], 2, &["--url", "TLS"]);
     fails(&["incr", "hits", "many"], 2, &["many", "must be a whole number"]);

@@ -103,7 +103,8 @@ async fn node_with_a_key_accepts_plain_http_only_for_local_names() {
 
 #[tokio::test]
 async fn client_on_another_machine_is_served_over_tls() {
-    let (keys, files) = (Keys::from(Key::random()), Authority::new("consul").sign("a", in_days(30)));
+    let keys = Keys::from(Key::random());
+    let files = Authority::new("consul").sign("a", in_days(30));
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(files.ca.as_ref().expect("a CA")).expect("PEM")).expect("a CA");
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
@@ -179,7 +180,8 @@ async fn first_response_of_a_new_node_contains_the_clusters_data() {
 #[tokio::test]
 async fn paused_server_responds_only_after_the_pause_and_shutdown_releases_its_port() {
     let server = ConsulServer::bind("127.0.0.1:0").await.expect("a free port");
-    let (address, pause) = (server.local_addr(), server.pause());
+    let address = server.local_addr();
+    let pause = server.pause();
     let node = node("a").start_with_consul(server).await.expect("the node starts");
     let agent = Agent { node, address, token: String::new() };
     let early = agent.spawn_query("catalog/services", 0);

@@ -37,7 +37,8 @@ async fn native_service_is_presented_in_consuls_format() {
         "ID": id, "Node": "a", "Address": "127.0.0.1", "Datacenter": "lab", "TaggedAddresses": addresses,
         "Meta": { "zone": "east" },
     });
-    let (tags, meta) = (json!(["canary", "v=2"]), json!({ "canary": "", "v": "2" }));
+    let tags = json!(["canary", "v=2"]);
+    let meta = json!({ "canary": "", "v": "2" });
     let weights = json!({ "Passing": 1, "Warning": 1 });
     let service = json!({
         "ID": "web", "Service": "web", "Tags": tags, "Address": "127.0.0.1", "Port": 80, "Meta": meta,
@@ -124,7 +125,8 @@ async fn instances_are_ordered_and_filtered_by_tags_node_tags_and_health() {
 #[tokio::test]
 async fn failed_node_is_critical_and_node_that_left_is_omitted() {
     let a = Agent::start(node("a")).await;
-    let (b, c) = (a.peer("b").await, a.peer("c").await);
+    let b = a.peer("b").await;
+    let c = a.peer("c").await;
     for agent in [&a, &b, &c] {
         agent.register(json!({ "Name": "web" })).await;
     }
@@ -153,7 +155,8 @@ async fn check_changes_with_the_address_port_or_metadata_of_its_instance() {
         service[field] = value;
         agent.register(service.clone()).await;
         let after = agent.get("health/state/any").await;
-        assert!(after.body != before.body && index(&after) != index(&before), "{field}");
+        assert!(after.body != before.body, "{field}");
+        assert!(index(&after) != index(&before), "{field}");
     }
 }
 

@@ -23,7 +23,8 @@ async fn values_read_back_byte_for_byte_on_every_node() {
     }
     all_equal(&[a.node.clone(), b.node.clone()]).await;
     for (number, value) in values.iter().enumerate() {
-        let (raw, listed) = (b.get(&format!("kv/{number}?raw")).await, a.get(&format!("kv/{number}")).await);
+        let raw = b.get(&format!("kv/{number}?raw")).await;
+        let listed = a.get(&format!("kv/{number}")).await;
         assert_eq!(raw.bytes, *value);
         assert_eq!(raw.headers["content-type"], "application/octet-stream");
         assert_eq!(raw.headers["x-content-type-options"], "nosniff");

@@ -123,7 +123,8 @@ impl Agent {
 
     /// Sends a blocking query in the background.
     fn spawn_query(&self, path: &str, index: u64) -> JoinHandle<Response> {
-        let (agent, path) = (self.clone(), with_parameter(path, &format!("index={index}")));
+        let agent = self.clone();
+        let path = with_parameter(path, &format!("index={index}"));
         tokio::spawn(async move { agent.get(&path).await })
     }
 
@@ -153,7 +154,8 @@ impl Agent {
 
 fn parse(received: &[u8]) -> Response {
     let end = received.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("an HTTP response");
-    let (head, bytes) = (String::from_utf8_lossy(&received[..end]), received[end + 4..].to_vec());
+    let head = String::from_utf8_lossy(&received[..end]);
+    let bytes = received[end + 4..].to_vec();
     let headers = head.lines().filter_map(|line| line.split_once(": "));
     Response {
         status: head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status"),
@@ -184,6 +186,7 @@ fn column(list: &Value, field: &str) -> Value {
 fn check_error(response: &Response, status: u16, part: &str) {
     assert_eq!(response.status, status, "expected '{part}', but got {}", response.body);
     assert_eq!(response.headers["content-type"], "text/plain; charset=utf-8");
-    assert!(response.body.contains(part) && !response.body.contains('\n'), "'{part}' in {}", response.body);
+    assert!(response.body.contains(part), "'{part}' in {}", response.body);
+    assert!(!response.body.contains('\n'), "'{part}' in {}", response.body);
     assert_eq!(response.body.starts_with("Permission denied"), status == 403, "{}", response.body);
 }

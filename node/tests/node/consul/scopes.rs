@@ -96,8 +96,8 @@ async fn blocking_queries_with_different_scopes_do_not_share_results() {
     let path = "kv/?recurse";
     let known = index(&scoped.get(path).await);
     let all = unscoped.block(path).await;
-    let (own, others) =
-        (scoped.spawn_query(path, known), other.spawn_query(path, index(&other.get(path).await)));
+    let own = scoped.spawn_query(path, known);
+    let others = other.spawn_query(path, index(&other.get(path).await));
     unscoped.blocks(3).await;
 
     unscoped.put("kv/zone/s3cret", "changed").await;

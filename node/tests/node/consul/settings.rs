@@ -4,7 +4,8 @@ use std::net::{TcpListener, TcpStream};
 
 #[test]
 fn settings_enable_the_api_its_datacenter_and_cas() {
-    let (mut command, address) = (rumormill(&[]), free_ports(1));
+    let mut command = rumormill(&[]);
+    let address = free_ports(1);
     command.env("RUMORMILL_CONSUL_DATACENTER", "lab").env("RUMORMILL_CONSUL_CAS", "yes");
     let _node = Process::start_by(command, "a", "127.0.0.1:0", &["--consul", &address, "--insecure"]);
     for (request, body) in [("GET /v1/catalog/datacenters", r#"["lab"]"#), ("PUT /v1/kv/k?cas=0", "true")] {

@@ -16,7 +16,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// Sends 100 broadcasts and reads per second to random nodes, and returns the messages that were written.
 fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench, u64)) -> BTreeSet<u64> {
-    let (begun, mut random) = (Instant::now(), 1);
+    let begun = Instant::now();
+    let mut random = 1;
     let mut requests = Vec::new();
     for operation in 0..seconds * 100 {
         if operation % 100 == 0 {

@@ -12,7 +12,8 @@ async fn released_routes_and_fields_still_exist() {
     let node = node("described").start().await.expect("start");
     let description = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
     let mut offered = BTreeSet::new();
-    let (mut taken, mut given) = (BTreeSet::new(), BTreeSet::new());
+    let mut taken = BTreeSet::new();
+    let mut given = BTreeSet::new();
     for (path, methods) in object(&description["paths"]) {
         for (method, route) in object(methods) {
             offer_route(&format!("{} {path}", method.to_uppercase()), route, &mut offered);

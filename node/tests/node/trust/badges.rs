@@ -63,18 +63,22 @@ async fn linked(node: &NodeHandle, name: &NodeId) -> MemberView {
 async fn browser_client_cannot_take_another_clients_name() {
     let key = Key::random();
     let node = start("asked", &key).await;
-    let (first, other) = (badge(&node, &key).await, badge(&node, &key).await);
-    let (victim, own) = (name(&first), name(&other));
+    let first = badge(&node, &key).await;
+    let other = badge(&node, &key).await;
+    let victim = name(&first);
+    let own = name(&other);
     let _page = greet(&node, &key, &first, victim.clone(), 1).await;
     linked(&node, &victim).await;
 
     let mut impostor = greet(&node, &key, &other, victim.clone(), 2).await;
     let (code, why) = impostor.closed().await;
-    assert!(code == NAME_TAKEN && why.contains(own.as_str()), "{code}: {why}");
+    assert!(code == NAME_TAKEN, "{code}: {why}");
+    assert!(why.contains(own.as_str()), "{code}: {why}");
     let mixed = other.replace(own.as_str(), victim.as_str());
     for shown in [&mixed, victim.as_str()] {
         let (code, why) = greet(&node, &key, shown, victim.clone(), 2).await.closed().await;
-        assert!(code == NAME_TAKEN && why.contains("badge"), "{code}: {why}");
+        assert!(code == NAME_TAKEN, "{code}: {why}");
+        assert!(why.contains("badge"), "{code}: {why}");
     }
     assert_eq!(linked(&node, &victim).await.generation, Generation(1));
     let _page = greet(&node, &key, &first, victim.clone(), 2).await;
@@ -86,11 +90,14 @@ async fn browser_client_cannot_take_another_clients_name() {
 
 #[tokio::test]
 async fn badge_is_valid_while_any_signing_key_is_active() {
-    let (old, new) = (Key::random(), Key::random());
-    let (node, stranger) = (start("asked", &old).await, start("stranger", &new).await);
+    let old = Key::random();
+    let new = Key::random();
+    let node = start("asked", &old).await;
+    let stranger = start("stranger", &new).await;
     let foreign = badge(&stranger, &new).await;
     let (code, why) = greet(&node, &old, &foreign, name(&foreign), 1).await.closed().await;
-    assert!(code == NAME_TAKEN && why.contains("badge"), "{code}: {why}");
+    assert!(code == NAME_TAKEN, "{code}: {why}");
+    assert!(why.contains("badge"), "{code}: {why}");
 
     let before = badge(&node, &old).await;
     node.exchange_keys(&keys(&[&new, &old])).await.expect("the node has a key");
@@ -118,5 +125,6 @@ async fn browser_client_has_smaller_frame_limit() {
     // The node may close the socket before the send completes.
     let _ = sending.await;
     let (code, why) = page.closed().await;
-    assert!(code == TOO_LARGE && why.contains("1048576"), "{code}: {why}");
+    assert!(code == TOO_LARGE, "{code}: {why}");
+    assert!(why.contains("1048576"), "{code}: {why}");
 }

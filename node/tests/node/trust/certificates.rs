@@ -73,7 +73,8 @@ impl Authority {
     /// since the Unix epoch.
     pub(crate) fn sign(&self, name: &str, ends: Duration) -> CertificateFiles {
         let mut params = CertificateParams::new([LISTENS_AS.to_owned()]).expect("a name");
-        (params.not_before, params.not_after) = (date_time_ymd(1990, 1, 1), date_time_ymd(1970, 1, 1) + ends);
+        params.not_before = date_time_ymd(1990, 1, 1);
+        params.not_after = date_time_ymd(1970, 1, 1) + ends;
         params.distinguished_name = DistinguishedName::new();
         let pair = new_key();
         let signed = params.signed_by(&pair, &self.issuer).expect("a certificate");
@@ -117,7 +118,9 @@ async fn fails_to_link(node: &NodeHandle, why: &str) {
 
 #[tokio::test]
 async fn ca_requires_certificate_in_addition_to_key() {
-    let (ca, other_ca, key) = (Authority::new("needed"), Authority::new("other"), Key::random());
+    let ca = Authority::new("needed");
+    let other_ca = Authority::new("other");
+    let key = Key::random();
     let first = certified("first", &key, ca.sign("first", in_days(90))).await;
     let join = |name: &str| node(name).keys(key.clone()).join(first.url());
     let refused = async |builder: NodeBuilder| {
@@ -153,7 +156,8 @@ async fn ca_requires_certificate_in_addition_to_key() {
 
 #[tokio::test]
 async fn expired_certificate_does_not_stop_cluster() {
-    let (ca, key) = (Authority::new("ended"), Key::random());
+    let ca = Authority::new("ended");
+    let key = Key::random();
     let long_ago = DAY * 365 * 25;
     let first = certified("first", &key, ca.sign("first", long_ago)).await;
     let second = node("second").keys(key.clone()).join(first.url());
@@ -176,7 +180,8 @@ async fn expired_certificate_does_not_stop_cluster() {
 
 #[tokio::test]
 async fn api_clients_need_no_certificate_and_can_verify_the_node() {
-    let (ca, key) = (Authority::new("people"), Key::random());
+    let ca = Authority::new("people");
+    let key = Key::random();
     let node = certified("checked", &key, ca.sign("checked", in_days(90))).await;
     // Verify the certificate like a browser or `curl --cacert`.
     let tls = checked_connector(ca.issuer.der());
@@ -218,7 +223,8 @@ async fn shown(to: SocketAddr) -> CertificateDer<'static> {
 
 #[tokio::test]
 async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
-    let (ca, key) = (Authority::new("renewed"), Key::random());
+    let ca = Authority::new("renewed");
+    let key = Key::random();
     let files = CertificateFiles { look_every: Duration::from_millis(10), ..ca.sign("first", in_days(1)) };
     let first = certified("first", &key, files.clone()).await;
     let old = shown(first.local_addr()).await;
@@ -243,8 +249,10 @@ async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
 
 #[tokio::test]
 async fn invalid_certificate_fails_startup() {
-    let (ca, key) = (Authority::new("refused"), Key::random());
-    let (good, other) = (ca.sign("good", in_days(90)), ca.sign("other", in_days(90)));
+    let ca = Authority::new("refused");
+    let key = Key::random();
+    let good = ca.sign("good", in_days(90));
+    let other = ca.sign("other", in_days(90));
     let refused = async |keys: Option<&Key>, files: CertificateFiles| {
         let builder = node("refused").certificate(files);
         let builder = keys.map_or(builder.clone(), |key| builder.keys(key.clone()));

@@ -81,7 +81,8 @@ async fn only_nodes_with_the_cluster_key_can_join() {
 
 #[tokio::test]
 async fn nodes_that_share_any_key_connect_during_rotation() {
-    let (old, new) = (Key::random(), Key::random());
+    let old = Key::random();
+    let new = Key::random();
     let first = start("first", &old).await;
     let both =
         node("both").keys(keys(&[&old, &new])).join(first.url()).start().await.expect("the node starts");
@@ -97,7 +98,8 @@ async fn nodes_that_share_any_key_connect_during_rotation() {
 /// at first and returns with only the old key.
 #[tokio::test]
 async fn key_rotation_under_load_loses_no_node_or_write() {
-    let (old, new) = (Key::random(), Key::random());
+    let old = Key::random();
+    let new = Key::random();
     let mut nodes = cluster(10, |builder| builder.keys(old.clone())).await;
     let absent = nodes.pop().expect("there are ten");
     absent.shutdown().await;
@@ -135,7 +137,8 @@ async fn key_rotation_under_load_loses_no_node_or_write() {
 
 #[tokio::test]
 async fn removing_a_key_closes_its_connections() {
-    let (old, new) = (Key::random(), Key::random());
+    let old = Key::random();
+    let new = Key::random();
     let first = start("first", &old).await;
     let second = node("second").keys(old.clone()).join(first.url()).start().await.expect("the node starts");
     holds(&first, second.id(), Status::Alive).await;
@@ -173,7 +176,8 @@ async fn man_in_the_middle_gets_no_link_or_names() {
     for captured in captured.lock().expect("the lock is not poisoned").iter() {
         let captured = String::from_utf8_lossy(captured);
         assert!(captured.is_empty() || captured.starts_with("GET /gossip"), "{captured}");
-        assert!(!captured.contains("caller") && !captured.contains(CLUSTER), "{captured}");
+        assert!(!captured.contains("caller"), "{captured}");
+        assert!(!captured.contains(CLUSTER), "{captured}");
         assert!(captured.matches("\r\n\r\n").count() <= 1, "nothing follows the request: {captured}");
     }
 
@@ -235,7 +239,8 @@ async fn replayed_proof_tls12_and_resumption_are_rejected() {
         let mut stream = connect(&tls, target.local_addr()).await.expect("the TLS handshake needs no key");
         stream.write_all(upgrade(proof).as_bytes()).await.expect("the peer reads");
         let answer = head(&mut stream).await.expect("a response");
-        assert!(answer.starts_with("HTTP/1.1 40") && header(&answer, KEY).is_none(), "{answer}");
+        assert!(answer.starts_with("HTTP/1.1 40"), "{answer}");
+        assert!(header(&answer, KEY).is_none(), "{answer}");
         assert_eq!(stream.get_ref().1.handshake_kind(), Some(HandshakeKind::Full), "nothing is resumed");
     }
     assert!(connect(&connector(&TLS12), target.local_addr()).await.is_err(), "TLS 1.2 is rejected");
@@ -273,7 +278,8 @@ async fn only_public_routes_work_without_credentials() {
     let key = Key::random();
     let target = start("target", &key).await;
     target.set("secret", "s3cret").await.expect("set");
-    let (tls, before) = (connector(&TLS13), target.entry("secret").await.expect("the node is running"));
+    let tls = connector(&TLS13);
+    let before = target.entry("secret").await.expect("the node is running");
     let described = routes(&target).await;
     for (method, path, body) in
         described.iter().map(|(method, path, body)| (method.as_str(), path.as_str(), *body))
@@ -329,7 +335,8 @@ async fn client_sends_no_data_to_server_without_the_key() {
     assert!(matches!(refused, Err(ClientError::Untrusted { .. })), "{refused:?}");
     let plain = node("plain").start().await.expect("the node starts");
     let refused = set(client(&plain.url(), &key)).await.expect_err("it has no key").to_string();
-    assert!(refused.contains("does not use TLS") && refused.contains("--insecure"), "{refused}");
+    assert!(refused.contains("does not use TLS"), "{refused}");
+    assert!(refused.contains("--insecure"), "{refused}");
     assert_eq!(plain.get("password").await, Ok(None));
 
     // An impostor that took over the port while the node was down, and reflects the proof.
@@ -348,8 +355,7 @@ async fn client_sends_no_data_to_server_without_the_key() {
     let refused = set(client(&address.to_string(), &key)).await;
     assert!(matches!(refused, Err(ClientError::Untrusted { .. })), "{refused:?}");
     let (asked, rest) = impostor.await.expect("no panic").expect("it was asked");
-    assert!(
-        asked.starts_with("GET /healthz ") && !asked.contains("password") && rest.is_empty(),
-        "{asked}{rest:?}"
-    );
+    assert!(asked.starts_with("GET /healthz "), "{asked}{rest:?}");
+    assert!(!asked.contains("password"), "{asked}{rest:?}");
+    assert!(rest.is_empty(), "{asked}{rest:?}");
 }

@@ -137,10 +137,14 @@ pub(super) type Captured = Arc<Mutex<Vec<Vec<u8>>>>;
 pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Captured) {
     let (listener, address) = listen().await;
     let captured = Captured::default();
-    let (written, acceptor, connector) = (captured.clone(), acceptor(), connector(&rustls::version::TLS13));
+    let written = captured.clone();
+    let acceptor = acceptor();
+    let connector = connector(&rustls::version::TLS13);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let (acceptor, connector, written) = (acceptor.clone(), connector.clone(), written.clone());
+            let acceptor = acceptor.clone();
+            let connector = connector.clone();
+            let written = written.clone();
             tokio::spawn(async move {
                 if ends_tls {
                     let here: server::TlsStream<_> = acceptor.accept(stream).await?;

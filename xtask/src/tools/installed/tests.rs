@@ -89,7 +89,8 @@ fn valid_archive_is_installed() {
 #[test]
 fn archive_with_wrong_checksum_is_rejected() {
     let place = TempDir::new("checksum");
-    let (bytes, other) = (place.pack("1.2.3"), sha256(b"other"));
+    let bytes = place.pack("1.2.3");
+    let other = sha256(b"other");
     let taken = take(&place, &other, move |stream| send(stream, "200 OK", bytes.len(), &bytes));
     check_refused(taken, &format!("instead of {other}"));
 }

@@ -46,7 +46,8 @@ fn restore_and_prefix_delete_reuse_connections() {
     fixture.run("rumormill backup");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let proxy = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a free port");
-    let (url, node) = (proxy.local_addr().expect("an address"), fixture.node.listen().to_owned());
+    let url = proxy.local_addr().expect("an address");
+    let node = fixture.node.listen().to_owned();
     let connections = Arc::new(AtomicUsize::new(0));
     let accepted = connections.clone();
     runtime.spawn(async move {
@@ -175,7 +176,8 @@ fn commands_work_with_a_scoped_token() {
     );
     let as_bot = |script: &str| format!("export RUMORMILL_TOKEN=$(cat token); {script}");
     fixture.run(&as_bot("rumormill set app/a 1; rumormill set web/a 2; rumormill backup > backup 2> log"));
-    assert!(fixture.read("backup").lines().count() == 2 && fixture.read("log").contains("token's scope"));
+    assert_eq!(fixture.read("backup").lines().count(), 2);
+    assert!(fixture.read("log").contains("token's scope"));
     fixture.fails(&as_bot("rumormill get apple"), 1, "outside the token's scope");
     fixture.fails(&as_bot("rumormill backup --revocations"), 1, "outside the token's scope");
     assert!(fixture.run(&as_bot("rumormill status")).contains("limited to 'app/', 'web/'"));

@@ -150,7 +150,9 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, node: usize) -> Result<()> {
-        let (name, ports, first) = (format!("n{node}"), self.ports[node], self.ports[0]);
+        let name = format!("n{node}");
+        let ports = self.ports[node];
+        let first = self.ports[0];
         let url = |port| format!("http://{HOST}:{port}");
         let mut command = self.command();
         command.envs(self.settings.clone());
@@ -169,7 +171,8 @@ impl Cluster {
             }
             System::Etcd => {
                 let peers: Vec<_> = (0..3).map(|at| format!("n{at}={}", url(self.ports[at].raft))).collect();
-                let (peer, client) = (url(ports.raft), url(ports.client));
+                let peer = url(ports.raft);
+                let client = url(ports.client);
                 command.args(["--name", &name, "--data-dir", &name, "--initial-cluster", &peers.join(",")]);
                 command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
                 command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
@@ -220,7 +223,8 @@ impl Cluster {
             System::Plain | System::WithoutHistory => rumormill(""),
             System::Acknowledged => rumormill("?durable=true&acks=1"),
             System::Etcd => {
-                let (key, value) = (BASE64.encode(key.as_bytes()), BASE64.encode(VALUE.as_bytes()));
+                let key = BASE64.encode(key.as_bytes());
+                let value = BASE64.encode(VALUE.as_bytes());
                 self.request("POST", "/v3/kv/put", format!(r#"{{"key":"{key}","value":"{value}"}}"#))
             }
             System::Consul => self.request("PUT", &format!("/v1/kv/{key}"), VALUE.to_owned()),

@@ -32,14 +32,17 @@ impl Load {
         limit: Limit,
         request: impl Fn(u64) -> Request,
     ) -> Result<Self> {
-        let (started, next) = (Instant::now(), Cell::new(0));
+        let started = Instant::now();
+        let next = Cell::new(0);
         let client = async || {
-            let (mut connection, mut latencies) = (Connection::open(port).await?, Vec::new());
+            let mut connection = Connection::open(port).await?;
+            let mut latencies = Vec::new();
             while match limit {
                 Limit::Time(span) => started.elapsed() < span,
                 Limit::Requests(count) => next.get() < count,
             } {
-                let (request, sent) = (request(next.replace(next.get() + 1)), Instant::now());
+                let request = request(next.replace(next.get() + 1));
+                let sent = Instant::now();
                 connection.send(request).await?;
                 latencies.push(sent.elapsed().as_secs_f64() * 1e3);
             }

@@ -19,7 +19,8 @@ pub(crate) struct Clocks {
 impl Clocks {
     /// Compiles the library in `directory`, which also stores the offset files.
     pub(crate) fn new(directory: &Path) -> anyhow::Result<Self> {
-        let (source, library) = (directory.join("clock.c"), directory.join("clock.so"));
+        let source = directory.join("clock.c");
+        let library = directory.join("clock.so");
         fs::write(&source, SOURCE)?;
         let built =
             Command::new("cc").args(["-shared", "-fPIC", "-O2", "-o"]).args([&library, &source]).output();

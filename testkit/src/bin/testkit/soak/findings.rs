@@ -61,21 +61,24 @@ impl Findings {
 
     /// Prints the report. Returns an error if a node logged too many lines.
     pub(crate) fn print_report(&self, nodes: &Nodes) -> anyhow::Result<()> {
-        let (least, all) =
-            (self.rates.iter().copied().fold(f64::MAX, f64::min), self.rates.iter().sum::<f64>());
+        let least = self.rates.iter().copied().fold(f64::MAX, f64::min);
+        let all = self.rates.iter().sum::<f64>();
         let average = all / self.rates.len() as f64;
         println!("Writes per second before a fault: mean {average:.0}, minimum {least:.0}.");
         println!("\n{:<15} {:>5}  {:>18}  {:>16}", "fault", "count", "membership", "data");
         println!("{:<15} {:>5}  {:>18}  {:>16}", "", "", "converged (max)", "converged (max)");
         for (fault, (count, ConvergenceTimes { members, values })) in &self.faults {
-            let (name, members, values) = (format!("{fault:?}"), members.as_secs_f64(), values.as_secs_f64());
+            let name = format!("{fault:?}");
+            let members = members.as_secs_f64();
+            let values = values.as_secs_f64();
             println!("{name:<15} {count:>5}  {members:>16.1} s  {values:>14.1} s");
         }
         println!(
             "\n{:<5} {:>6} {:>9}  memory in KiB at 0%, 25%, 50% and 100% of the run",
             "node", "starts", "log lines"
         );
-        let (mut messages, mut most) = (BTreeMap::<String, usize>::new(), 0);
+        let mut messages = BTreeMap::<String, usize>::new();
+        let mut most = 0;
         for node in 0..nodes.len() {
             let lines = nodes.warnings(node);
             most = most.max(lines.len());

@@ -94,8 +94,10 @@ async fn soak(options: &Options) -> anyhow::Result<()> {
     );
     let writers = Writers::start(nodes.clients(), options.writers);
     converge_and_verify(0, &nodes, &writers).await?;
-    let (mut rng, started) = (Rng::new(options.seed), Instant::now());
-    let (mut findings, mut remaining) = (Findings::default(), Vec::new());
+    let mut rng = Rng::new(options.seed);
+    let started = Instant::now();
+    let mut findings = Findings::default();
+    let mut remaining = Vec::new();
     loop {
         let progress = match options.power_cuts {
             Some(cuts) => findings.fault_count() as f64 / cuts as f64,
@@ -105,7 +107,8 @@ async fn soak(options: &Options) -> anyhow::Result<()> {
         if progress >= 1.0 {
             break;
         }
-        let (before, since) = (writers.acknowledged_writes(), Instant::now());
+        let before = writers.acknowledged_writes();
+        let since = Instant::now();
         sleep(Duration::from_millis(1_000 + rng.below(4_000))).await;
         let rate = (writers.acknowledged_writes() - before) as f64 / since.elapsed().as_secs_f64();
         // Draw without replacement, so that a short run covers every kind of fault.

@@ -39,7 +39,8 @@ impl Nodes {
             fs::remove_dir_all(&directory).context("failed to remove the directory of an earlier run")?;
         }
         fs::create_dir_all(&directory)?;
-        let (clocks, len) = (Clocks::new(&directory)?, network.len());
+        let clocks = Clocks::new(&directory)?;
+        let len = network.len();
         let mut nodes = Self {
             current: Binary::new(current, &directory)?,
             next: next.map(|path| Binary::new(path, &directory)).transpose()?,

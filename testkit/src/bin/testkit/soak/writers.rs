@@ -65,7 +65,8 @@ pub(crate) struct PausedWriters<'a>(Vec<MutexGuard<'a, Writer>>);
 impl Writers {
     /// Starts `durable_writers` writers that use durable writes, and `NON_DURABLE_WRITERS` writers that do not.
     pub(crate) fn start(nodes: Vec<Client>, durable_writers: usize) -> Self {
-        let (nodes, acknowledged_writes) = (Arc::new(nodes), Arc::new(AtomicU64::new(0)));
+        let nodes = Arc::new(nodes);
+        let acknowledged_writes = Arc::new(AtomicU64::new(0));
         let start = |number: usize| {
             let writer = Writer { is_durable: number < durable_writers, ..Writer::default() };
             let writer = Arc::new(Mutex::new(writer));

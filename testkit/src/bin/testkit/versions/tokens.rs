@@ -6,7 +6,8 @@ use rumormill_testkit::Binary;
 
 /// Checks that a released node rejects the tokens whose restrictions it cannot enforce, and accepts the others.
 pub(crate) fn released_node_enforces_claims(released: &Binary, current: &Binary) -> anyhow::Result<String> {
-    let (old, new) = (Node::start(released, "token-a", &[])?, Node::start(current, "token-b", &[])?);
+    let old = Node::start(released, "token-a", &[])?;
+    let new = Node::start(current, "token-b", &[])?;
     let has_claims = !is_before_0_2(released)?;
     for (claims, is_understood) in
         [("--for 1h", true), ("--name bot", has_claims), ("--prefix app/", has_claims)]

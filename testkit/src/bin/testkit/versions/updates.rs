@@ -42,7 +42,8 @@ pub(crate) fn rolling_update(count: usize, released: &Binary, current: &Binary) 
 
     for number in 0..count {
         let other = nodes[usize::from(number == 0)].url().to_owned();
-        let (name, url) = (nodes[number].name().to_owned(), nodes[number].url().to_owned());
+        let name = nodes[number].name().to_owned();
+        let url = nodes[number].url().to_owned();
         let join = ["--join", &other];
         let join = if number > 0 || is_first_release(released)? { &join[..] } else { &[] };
         nodes[number].stop()?;
