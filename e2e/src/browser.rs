@@ -1,9 +1,9 @@
 //! A browser page with a fresh profile, and generic operations on it.
 
 use crate::{
-    pool::{self, Context, Idle, Instance},
+    pool::{self, Context, Instance, Pool},
     settings, timing,
-    wait::{LOOK_EVERY, until},
+    wait::{POLL_INTERVAL, until},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD as BASE64};
 use fantoccini::{Client, Locator, error::CmdError, wd::WebDriverCompatibleCommand};
@@ -32,7 +32,7 @@ pub struct Browser {
     /// `None` only during drop.
     instance: Option<Instance>,
     /// The pool to which the instance is returned on drop.
-    idle: Arc<Idle>,
+    idle: Arc<Pool>,
     context: Context,
 }
 
@@ -90,7 +90,7 @@ impl Browser {
     /// # Panics
     /// Panics if the driver or the browser cannot be started.
     pub async fn start() -> Self {
-        timing::count();
+        timing::start();
         let idle = pool::idle();
         let instance = idle.take().await;
         Self::open_in(instance, idle).await
@@ -108,7 +108,7 @@ impl Browser {
         Self::open_in(instance, idle).await
     }
 
-    async fn open_in(instance: Instance, idle: Arc<Idle>) -> Self {
+    async fn open_in(instance: Instance, idle: Arc<Pool>) -> Self {
         let (client, context) = instance.open().await;
         let browser = Self { client, instance: Some(instance), idle, context };
         browser.viewport(Viewport::DESKTOP).await;
@@ -126,7 +126,7 @@ impl Browser {
     /// Panics if the page cannot be loaded.
     pub async fn open(&self, url: &str) {
         self.client.goto(url).await.unwrap_or_else(|error| panic!("failed to open {url}: {error}"));
-        self.started().await;
+        self.wait_until_started().await;
     }
 
     /// Reloads the page and waits until it has started.
@@ -135,12 +135,12 @@ impl Browser {
     /// Panics if the page cannot be loaded.
     pub async fn reload(&self) {
         self.client.refresh().await.unwrap_or_else(|error| panic!("failed to reload the page: {error}"));
-        self.started().await;
+        self.wait_until_started().await;
     }
 
     /// Waits for the dashboard's WebAssembly module, which may start after the load event and then replaces
     /// the body.
-    async fn started(&self) {
+    async fn wait_until_started(&self) {
         let is_loading = "return document.querySelector('.boot')?.textContent === 'Loading…'";
         until("the page to start", ELEMENT_LIMIT, async || {
             (self.client.execute(is_loading, vec![]).await.ok()? == false).then_some(())
@@ -193,7 +193,7 @@ impl Browser {
         let deadline = Instant::now() + ELEMENT_LIMIT;
         while let Err(error) = self.try_click(css).await {
             assert!(Instant::now() < deadline, "timed out after {ELEMENT_LIMIT:?} clicking `{css}`: {error}");
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -210,7 +210,8 @@ impl Browser {
     /// # Panics
     /// Panics if the driver returns an error.
     pub async fn console(&self) -> Vec<Message> {
-        let log = self.client.issue_cmd(Raw { path: "se/log", body: json!({ "type": "browser" }) }).await;
+        let log =
+            self.client.issue_cmd(RawCommand { path: "se/log", body: json!({ "type": "browser" }) }).await;
         let log = log.unwrap_or_else(|error| panic!("failed to read the console: {error}"));
         let text = |entry: &Value, key: &str| entry[key].as_str().unwrap_or_default().to_owned();
         let entries = log.as_array().cloned().unwrap_or_default();
@@ -259,7 +260,7 @@ impl Browser {
     /// Panics if the browser rejects the command.
     pub async fn devtools(&self, command: &str, parameters: Value) -> Value {
         let body = json!({ "cmd": command, "params": parameters });
-        let answer = self.client.issue_cmd(Raw { path: "goog/cdp/execute", body }).await;
+        let answer = self.client.issue_cmd(RawCommand { path: "goog/cdp/execute", body }).await;
         answer.unwrap_or_else(|error| panic!("{command}: {error}"))
     }
 }
@@ -280,15 +281,15 @@ impl Drop for Browser {
 /// and saves a screenshot under the test's name.
 fn print_diagnostics(browser: &Instance) {
     eprintln!("--- longest stall of the machine in this run: {} ms", timing::longest_stall_ms());
-    if let Some(log) = browser.ask("POST", "/se/log", &json!({ "type": "browser" })) {
+    if let Some(log) = browser.request_blocking("POST", "/se/log", &json!({ "type": "browser" })) {
         eprintln!("--- browser console: {log:#}");
     }
     let text = json!({ "script": "return document.body.innerText", "args": [] });
-    if let Some(Value::String(text)) = browser.ask("POST", "/execute/sync", &text) {
+    if let Some(Value::String(text)) = browser.request_blocking("POST", "/execute/sync", &text) {
         let shown: String = text.chars().take(TEXT_MAX).collect();
         eprintln!("--- page text:\n{shown}");
     }
-    let picture = browser.ask("GET", "/screenshot", &Value::Null);
+    let picture = browser.request_blocking("GET", "/screenshot", &Value::Null);
     let Some(picture) = picture.as_ref().and_then(Value::as_str) else { return };
     let test = thread::current().name().unwrap_or("unnamed").replace("::", "-");
     let file = settings::screenshots().join(format!("FAILED-{test}.png"));
@@ -302,12 +303,12 @@ fn print_diagnostics(browser: &Instance) {
 
 /// A ChromeDriver-specific command.
 #[derive(Debug)]
-struct Raw {
+struct RawCommand {
     path: &'static str,
     body: Value,
 }
 
-impl WebDriverCompatibleCommand for Raw {
+impl WebDriverCompatibleCommand for RawCommand {
     fn endpoint(&self, base_url: &Url, session_id: Option<&str>) -> Result<Url, ParseError> {
         base_url.join(&format!("session/{}/{}", session_id.unwrap_or_default(), self.path))
     }

@@ -33,7 +33,7 @@ impl Cluster {
     }
 
     async fn start(nodes: u16, arguments: &[&str]) -> Self {
-        timing::count();
+        timing::start();
         let mut command = settings::node_binary();
         command.env("RUMORMILL_PAGE", settings::dist());
         let mut demo = Demo::spawn(command, nodes, arguments);
@@ -68,8 +68,8 @@ impl Cluster {
 
     /// Sends `GET /api/v1/{path}` to a node. Returns `None` unless the request succeeds.
     pub async fn get(&self, node: u16, path: &str) -> Option<Value> {
-        let answer = self.request(node, reqwest::Method::GET, path).send().await.ok()?;
-        answer.error_for_status().ok()?.json().await.ok()
+        let response = self.request(node, reqwest::Method::GET, path).send().await.ok()?;
+        response.error_for_status().ok()?.json().await.ok()
     }
 
     /// Sends a request with a JSON body to `/api/v1/{path}` on a node, and returns the status and body of the
@@ -79,9 +79,9 @@ impl Cluster {
     /// Panics if the node does not respond.
     pub async fn send(&self, node: u16, method: reqwest::Method, path: &str, body: &Value) -> (u16, String) {
         let request = self.request(node, method, path).json(body);
-        let answer = request.send().await.expect("the request failed");
-        let status = answer.status().as_u16();
-        (status, answer.text().await.unwrap_or_default())
+        let response = request.send().await.expect("the request failed");
+        let status = response.status().as_u16();
+        (status, response.text().await.unwrap_or_default())
     }
 
     fn request(&self, node: u16, method: reqwest::Method, path: &str) -> reqwest::RequestBuilder {

@@ -92,7 +92,7 @@ mod tests {
             Self(folder, turn)
         }
 
-        fn starts(&self) -> usize {
+        fn start_count(&self) -> usize {
             fs::read_to_string(self.0.join("starts")).expect("the script never started").lines().count()
         }
     }
@@ -112,7 +112,7 @@ mod tests {
     #[tokio::test]
     async fn driver_is_restarted_after_port_conflict() {
         let script = Script::new("taken", TAKEN, 3);
-        assert_eq!((port(&script).await, script.starts()), (4123, 3));
+        assert_eq!((port(&script).await, script.start_count()), (4123, 3));
     }
 
     #[tokio::test]

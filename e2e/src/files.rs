@@ -77,10 +77,10 @@ impl FileServer {
                 // Errors are ignored, because the browser may disconnect during a response.
                 thread::spawn(move || -> std::io::Result<()> {
                     let stream = stream?;
-                    let Some(tls) = tls else { return answer(stream, &root, &prefix, &headers) };
+                    let Some(tls) = tls else { return respond(stream, &root, &prefix, &headers) };
                     let connection = ServerConnection::new(tls).map_err(std::io::Error::other)?;
                     let mut stream = StreamOwned::new(connection, stream);
-                    answer(&mut stream, &root, &prefix, &headers)?;
+                    respond(&mut stream, &root, &prefix, &headers)?;
                     stream.conn.send_close_notify();
                     stream.flush()
                 });
@@ -185,7 +185,7 @@ fn tls_config() -> Arc<ServerConfig> {
     Arc::new(config.expect("the key matches its certificate"))
 }
 
-fn answer(mut stream: impl Read + Write, root: &Path, prefix: &str, headers: &str) -> std::io::Result<()> {
+fn respond(mut stream: impl Read + Write, root: &Path, prefix: &str, headers: &str) -> std::io::Result<()> {
     let mut lines = BufReader::new(&mut stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
     lines.take_while(|line| line.as_ref().is_ok_and(|line| !line.is_empty())).for_each(drop);

@@ -43,12 +43,12 @@ const FLAGS: [&str; 10] = [
 /// The idle browsers. The test harness has no teardown hook, so they are closed when no test holds a
 /// reference to the pool.
 #[derive(Debug, Default)]
-pub(crate) struct Idle(Mutex<Vec<Instance>>);
+pub(crate) struct Pool(Mutex<Vec<Instance>>);
 
 /// Returns the pool that the running tests share.
-pub(crate) fn idle() -> Arc<Idle> {
-    static IDLE: Mutex<Weak<Idle>> = Mutex::new(Weak::new());
-    let mut idle = locked(&IDLE);
+pub(crate) fn idle() -> Arc<Pool> {
+    static IDLE: Mutex<Weak<Pool>> = Mutex::new(Weak::new());
+    let mut idle = lock(&IDLE);
     idle.upgrade().unwrap_or_else(|| {
         let new = Arc::default();
         *idle = Arc::downgrade(&new);
@@ -56,10 +56,10 @@ pub(crate) fn idle() -> Arc<Idle> {
     })
 }
 
-impl Idle {
+impl Pool {
     /// Takes an idle browser or starts a new one.
     pub(crate) async fn take(&self) -> Instance {
-        let waiting = locked(&self.0).pop();
+        let waiting = lock(&self.0).pop();
         match waiting {
             Some(instance) => instance,
             None => Instance::start().await,
@@ -68,7 +68,7 @@ impl Idle {
 
     /// Returns a browser to the pool.
     pub(crate) fn put(&self, instance: Instance) {
-        locked(&self.0).push(instance);
+        lock(&self.0).push(instance);
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) struct Instance {
     port: u16,
     session: String,
     /// The first window. It stays open because the browser exits when its last window closes.
-    home: String,
+    first_window: String,
     /// The browser's DevTools address.
     address: String,
     profile: PathBuf,
@@ -109,12 +109,12 @@ impl Instance {
                 panic!("failed to start the browser: {error}\n{}", driver.lines().join("\n"))
             });
         let session = client.session_id().await.ok().flatten().expect("a started browser has a session");
-        let home = client.window().await.expect("a started browser has a window").into();
+        let first_window = client.window().await.expect("a started browser has a window").into();
         let options = client.capabilities().and_then(|found| found.get("goog:chromeOptions"));
         let address = options.and_then(|options| options["debuggerAddress"].as_str());
         let address = address.expect("the driver reports the DevTools address").to_owned();
         client.persist().await.expect("the session outlives its client");
-        Self { _driver: driver, port, session, home, address, profile }
+        Self { _driver: driver, port, session, first_window, address, profile }
     }
 
     /// Returns a client for an empty page in a new context.
@@ -127,9 +127,9 @@ impl Instance {
             (client.windows().await.ok()?.len() == 1).then_some(())
         })
         .await;
-        self.switch(&client, &self.home).await;
+        self.switch(&client, &self.first_window).await;
         // Discards the console messages of the previous test.
-        self.ask("POST", "/se/log", &json!({ "type": "browser" }));
+        self.request_blocking("POST", "/se/log", &json!({ "type": "browser" }));
         let (context, page) = self.new_page().await;
         self.switch(&client, &page).await;
         (client, context)
@@ -148,8 +148,9 @@ impl Instance {
         let url = about["webSocketDebuggerUrl"].as_str().expect("the response contains the DevTools URL");
         let stream = TcpStream::connect(&self.address).await.expect("failed to connect to DevTools");
         let (mut socket, _) = client_async(url, stream).await.expect("the WebSocket handshake failed");
-        let name =
-            |answer: &Value, key: &str| answer[key].as_str().expect("the response contains an ID").to_owned();
+        let name = |response: &Value, key: &str| {
+            response[key].as_str().expect("the response contains an ID").to_owned()
+        };
         let context = command(&mut socket, "Target.createBrowserContext", json!({ "disposeOnDetach": true }));
         let id = name(&context.await, "browserContextId");
         let page = json!({ "url": "about:blank", "browserContextId": id });
@@ -158,7 +159,7 @@ impl Instance {
     }
 
     /// Sends a blocking request to the driver. The async runtime may no longer exist when a guard is dropped.
-    pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
+    pub(crate) fn request_blocking(&self, method: &str, path: &str, body: &Value) -> Option<Value> {
         let mut stream = BlockingStream::connect(("127.0.0.1", self.port)).ok()?;
         stream.set_read_timeout(Some(CLOSE_LIMIT)).ok()?;
         let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -170,11 +171,11 @@ impl Instance {
         )
         .ok()?;
         // The driver ignores `connection: close`, so the end of the response is found from its length.
-        let mut answer = BufReader::new(stream);
+        let mut response = BufReader::new(stream);
         let mut length = 0;
         loop {
             let mut line = String::new();
-            answer.read_line(&mut line).ok().filter(|read| *read > 0)?;
+            response.read_line(&mut line).ok().filter(|read| *read > 0)?;
             let Some((name, value)) = line.split_once(':') else {
                 if line.trim().is_empty() {
                     break;
@@ -186,7 +187,7 @@ impl Instance {
             }
         }
         let mut body = String::new();
-        answer.take(length).read_to_string(&mut body).ok()?;
+        response.take(length).read_to_string(&mut body).ok()?;
         Some(serde_json::from_str::<Value>(&body).ok()?["value"].take())
     }
 }
@@ -194,7 +195,7 @@ impl Instance {
 impl Drop for Instance {
     fn drop(&mut self) {
         // Ending the session closes the browser. Killing the driver would not.
-        let _ = self.ask("DELETE", "", &Value::Null);
+        let _ = self.request_blocking("DELETE", "", &Value::Null);
         let _ = fs::remove_dir_all(&self.profile);
     }
 }
@@ -206,9 +207,9 @@ async fn command(socket: &mut Socket, method: &str, parameters: Value) -> Value 
     loop {
         let message =
             socket.next().await.expect("the browser responds").expect("failed to read the response");
-        let mut answer: Value = serde_json::from_slice(&message.into_data()).expect("the response is JSON");
-        if answer["id"] == 1 {
-            return answer["result"].take();
+        let mut response: Value = serde_json::from_slice(&message.into_data()).expect("the response is JSON");
+        if response["id"] == 1 {
+            return response["result"].take();
         }
     }
 }
@@ -226,6 +227,6 @@ fn capabilities(profile: &Path) -> Capabilities {
     capabilities
 }
 
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

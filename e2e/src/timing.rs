@@ -12,7 +12,7 @@ use std::{
 };
 
 /// Interval at which stalls are measured.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 static LONGEST_STALL_MS: AtomicU64 = AtomicU64::new(0);
 
@@ -31,9 +31,9 @@ thread_local! {
 }
 
 /// Starts timing the test on this thread, unless it is already being timed.
-pub(crate) fn count() {
+pub(crate) fn start() {
     static WATCH: Once = Once::new();
-    WATCH.call_once(|| drop(thread::spawn(watch)));
+    WATCH.call_once(|| drop(thread::spawn(measure_stalls)));
     TEST.with(|_| ());
 }
 
@@ -42,11 +42,11 @@ pub(crate) fn longest_stall_ms() -> u64 {
     LONGEST_STALL_MS.load(Ordering::Relaxed)
 }
 
-fn watch() {
+fn measure_stalls() {
     loop {
         let before = Instant::now();
-        thread::sleep(LOOK_EVERY);
-        let stall = before.elapsed().saturating_sub(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
+        let stall = before.elapsed().saturating_sub(POLL_INTERVAL);
         LONGEST_STALL_MS.fetch_max(u64::try_from(stall.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 }

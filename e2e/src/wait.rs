@@ -4,19 +4,19 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// The polling interval.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(50);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Calls `viewport` until it returns a value, and returns that value.
+/// Calls `condition` until it returns a value, and returns that value.
 ///
 /// # Panics
 /// Panics with a message that includes `what` when `limit` has elapsed.
-pub async fn until<T>(what: &str, limit: Duration, mut viewport: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn until<T>(what: &str, limit: Duration, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + limit;
     loop {
-        if let Some(value) = viewport().await {
+        if let Some(value) = condition().await {
             return value;
         }
         assert!(Instant::now() < deadline, "timed out after {limit:?} waiting for: {what}");
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

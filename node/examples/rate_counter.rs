@@ -52,7 +52,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         let limit = &limits[usize::try_from(request)? % limits.len()];
         if limit.allow(minute).await? {
             allowed += 1;
-            same(&first, &second, &format!("served/{minute}")).await?;
+            wait_until_equal(&first, &second, &format!("served/{minute}")).await?;
         }
     }
     println!("{allowed} of {} requests were served by two instances", 2 * LIMIT_PER_MINUTE);
@@ -70,7 +70,11 @@ async fn run() -> Result<(), Box<dyn Error>> {
 }
 
 /// Waits until both nodes read the same value for `counter`.
-async fn same(first: &NodeHandle, second: &NodeHandle, counter: &str) -> Result<(), Box<dyn Error>> {
+async fn wait_until_equal(
+    first: &NodeHandle,
+    second: &NodeHandle,
+    counter: &str,
+) -> Result<(), Box<dyn Error>> {
     let equal = async {
         while first.get(counter).await? != second.get(counter).await? {
             sleep(Duration::from_millis(1)).await;

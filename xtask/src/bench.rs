@@ -95,7 +95,7 @@ fn measure(project: &Project, section: Section, options: &Options) -> Result<Mea
         let version = binary_version(binary)?;
         return Measurement::taken_now(version, run_testkit(project, section, binary, options.quick)?);
     }
-    process::open(project.cargo().args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
+    process::run(project.cargo().args(["build", "--locked", "--release", "--package", "rumormill-node"]))?;
     let binary = project.target().join("release").join("rumormill");
     Measurement::taken_now(source_version(project), run_testkit(project, section, &binary, options.quick)?)
 }
@@ -117,14 +117,17 @@ fn run_testkit(project: &Project, section: Section, binary: &Path, quick: bool) 
 
 fn source_version(project: &Project) -> String {
     let version = env!("CARGO_PKG_VERSION");
-    match process::answer("git", &["-C", &project.root().to_string_lossy(), "rev-parse", "--short", "HEAD"]) {
+    match process::stdout_of(
+        "git",
+        &["-C", &project.root().to_string_lossy(), "rev-parse", "--short", "HEAD"],
+    ) {
         Some(commit) => format!("{version} at commit {commit}"),
         None => version.to_owned(),
     }
 }
 
 fn binary_version(binary: &Path) -> Result<String> {
-    let output = process::answer(binary, &["--version"]).unwrap_or_default();
+    let output = process::stdout_of(binary, &["--version"]).unwrap_or_default();
     let version = output.strip_prefix("rumormill ");
     let version = version.with_context(|| format!("{} is not a rumormill binary", binary.display()))?;
     Ok(version.to_owned())

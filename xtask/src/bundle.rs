@@ -44,8 +44,8 @@ const PROFILE: &str = "wasm";
 
 /// Compiles the WebAssembly binaries before `trunk build` needs them. This requires only cargo, so it can run
 /// while the other tools are being installed.
-pub(crate) fn compile_ahead(project: &Project, progress: &Progress) -> Result<()> {
-    if is_there(project) {
+pub(crate) fn precompile(project: &Project, progress: &Progress) -> Result<()> {
+    if is_up_to_date(project) {
         return Ok(());
     }
     progress.run("dashboard", "compiling to WebAssembly", |step| {
@@ -53,7 +53,7 @@ pub(crate) fn compile_ahead(project: &Project, progress: &Progress) -> Result<()
         command.args(["build", "--locked", "--package", "rumormill-web", "--bins"]);
         command.args(["--target", "wasm32-unknown-unknown", "--profile", PROFILE]);
         remap_source_paths(project, &mut command);
-        process::quiet_cargo(step, &mut command)
+        process::run_cargo_quietly(step, &mut command)
     })
 }
 
@@ -75,9 +75,9 @@ pub(crate) fn ensure(project: &Project, tools: &Tools) -> Result<()> {
             let mut command = trunk(project, tools);
             command.args(["build", "--locked", "--release"]);
             remap_source_paths(project, &mut command);
-            process::quiet_cargo(step, &mut command)
+            process::run_cargo_quietly(step, &mut command)
         })?;
-        fs::write(stamp(project), stamped(project, &inputs, with)?)
+        fs::write(stamp_file(project), stamp_content(project, &inputs, with)?)
             .context("failed to write the bundle's stamp file")?;
     }
     progress.print(&format!("  bundle: {} KB with brotli", compressed_bytes(&project.dist())? / 1_000));
@@ -104,41 +104,41 @@ fn remap_source_paths(project: &Project, command: &mut Command) {
 /// Returns a Trunk command that runs in the workspace root.
 pub(crate) fn trunk(project: &Project, tools: &Tools) -> Command {
     let mut command = Command::new("trunk");
-    tools.offer(&mut command);
+    tools.add_to_path(&mut command);
     // This version of Trunk rejects the conventional `NO_COLOR=1` as an invalid flag value.
     command.current_dir(project.root()).env_remove("NO_COLOR");
     command
 }
 
 /// Returns `true` if `dist/` was built from the current sources.
-pub(crate) fn is_there(project: &Project) -> bool {
+pub(crate) fn is_up_to_date(project: &Project) -> bool {
     inputs(project).is_ok_and(|inputs| is_fresh(project, &inputs, ""))
 }
 
 /// Returns `true` if `dist/` was built from `inputs` with the wasm-opt version `with`. An empty `with`
 /// matches any version.
 fn is_fresh(project: &Project, inputs: &str, with: &str) -> bool {
-    let Ok(noted) = fs::read_to_string(stamp(project)) else {
+    let Ok(noted) = fs::read_to_string(stamp_file(project)) else {
         return false;
     };
     let with = if with.is_empty() { noted.lines().last().unwrap_or_default() } else { with };
-    stamped(project, inputs, with).is_ok_and(|now| now == noted)
+    stamp_content(project, inputs, with).is_ok_and(|now| now == noted)
 }
 
-fn stamp(project: &Project) -> PathBuf {
+fn stamp_file(project: &Project) -> PathBuf {
     project.tools().join("bundle.stamp")
 }
 
 /// Returns a fingerprint of the current inputs and compiler.
 fn inputs(project: &Project) -> Result<String> {
-    let compiler = process::answer("rustc", &["--version"]).unwrap_or_default();
+    let compiler = process::stdout_of("rustc", &["--version"]).unwrap_or_default();
     let inputs = digest(INPUTS.map(|input| project.root().join(input)))?;
     Ok(format!("{inputs:016x} {compiler}"))
 }
 
 /// Returns the content of the stamp file, which records how `dist/` was built. Its first line changes with
 /// the sources, and its second line changes if another program modifies `dist/`.
-fn stamped(project: &Project, inputs: &str, with: &str) -> Result<String> {
+fn stamp_content(project: &Project, inputs: &str, with: &str) -> Result<String> {
     let outputs = digest([project.dist()])?;
     Ok(format!("{inputs}\n{outputs:016x}\n{with}"))
 }
@@ -146,12 +146,12 @@ fn stamped(project: &Project, inputs: &str, with: &str) -> Result<String> {
 fn digest(roots: impl IntoIterator<Item = PathBuf>) -> Result<u64> {
     let mut hasher = DefaultHasher::new();
     for root in roots {
-        add(&root, &mut hasher).with_context(|| format!("cannot read {}", root.display()))?;
+        hash_path(&root, &mut hasher).with_context(|| format!("cannot read {}", root.display()))?;
     }
     Ok(hasher.finish())
 }
 
-fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
+fn hash_path(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
     path.hash(hasher);
     if !path.is_dir() {
         fs::read(path)?.hash(hasher);
@@ -161,7 +161,7 @@ fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
     entries.sort();
     let skipped =
         |path: &PathBuf| path.file_name().is_some_and(|name| NOT_INPUTS.iter().any(|not| name == *not));
-    entries.iter().filter(|path| !skipped(path)).try_for_each(|path| add(path, hasher))
+    entries.iter().filter(|path| !skipped(path)).try_for_each(|path| hash_path(path, hasher))
 }
 
 /// Prints the size of each file, and fails if the total exceeds the limit.
@@ -180,7 +180,7 @@ fn compressed_bytes(dist: &Path) -> Result<u64> {
 }
 
 fn sent_bytes(path: &Path) -> Result<u64> {
-    let sent = fs::metadata(finish::with_ending(path, COMPRESSED[0])).or_else(|_| fs::metadata(path));
+    let sent = fs::metadata(finish::with_suffix(path, COMPRESSED[0])).or_else(|_| fs::metadata(path));
     Ok(sent.with_context(|| format!("cannot read {}", path.display()))?.len())
 }
 

@@ -1,6 +1,6 @@
 //! Records the duration and result of each step of a command, and the numbers and durations of its tests.
 
-use crate::{process::locked, progress::duration, test_times::TestTime};
+use crate::{process::lock, progress::format_duration, test_times::TestTime};
 use anyhow::{Context, Result, ensure};
 use std::{
     cmp::Reverse,
@@ -62,13 +62,13 @@ impl Checks {
             Err(error) => (None, Some(error)),
         };
         eprintln!("== {name}: {}", if error.is_none() { "ok" } else { "FAILED" });
-        locked(&self.outcomes).push(Outcome { name: name.to_owned(), elapsed: started.elapsed(), error });
+        lock(&self.outcomes).push(Outcome { name: name.to_owned(), elapsed: started.elapsed(), error });
         value
     }
 
     /// Counts the tests that a line of a test program's output reports.
-    pub(crate) fn count(&self, line: &str) {
-        let mut tests = locked(&self.tests);
+    pub(crate) fn count_tests(&self, line: &str) {
+        let mut tests = lock(&self.tests);
         if line.starts_with("test ") && line.contains("... ignored") {
             tests.skipped.push(line.to_owned());
         }
@@ -83,29 +83,29 @@ impl Checks {
     }
 
     pub(crate) fn add_test_times(&self, times: Vec<TestTime>) {
-        let mut test_times = locked(&self.test_times);
+        let mut test_times = lock(&self.test_times);
         test_times.extend(times);
         test_times.sort_by_key(|time| Reverse(time.duration));
     }
 
     /// Writes the durations of all tests to a file.
     pub(crate) fn save_test_times(&self, path: &Path) -> Result<()> {
-        let text: String = locked(&self.test_times).iter().map(format_line).collect();
+        let text: String = lock(&self.test_times).iter().map(format_line).collect();
         fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))
     }
 
     /// Prints the errors, which are hard to find in a long log, and a summary. Returns an error that lists the
     /// failed checks.
-    pub(crate) fn close(self) -> Result<()> {
-        let outcomes = locked(&self.outcomes);
-        let tests = locked(&self.tests);
+    pub(crate) fn finish(self) -> Result<()> {
+        let outcomes = lock(&self.outcomes);
+        let tests = lock(&self.tests);
         let mut failed = Vec::new();
         for Outcome { name, error, .. } in outcomes.iter() {
             let Some(error) = error else { continue };
             eprintln!("\n== failure in {name}\n{error:#}");
             failed.push(name.as_str());
         }
-        let test_times = locked(&self.test_times);
+        let test_times = lock(&self.test_times);
         if !test_times.is_empty() {
             eprintln!("\n== slowest tests (tests overlap)");
             eprint!("{}", test_times.iter().take(SLOWEST_TESTS).map(format_line).collect::<String>());
@@ -114,11 +114,11 @@ impl Checks {
         for Outcome { name, elapsed, error } in outcomes.iter() {
             eprintln!(
                 "  {name:<20} {:>12}  {}",
-                duration(*elapsed),
+                format_duration(*elapsed),
                 if error.is_none() { "ok" } else { "FAILED" }
             );
         }
-        eprintln!("  {:<20} {:>12}", "total", duration(self.started.elapsed()));
+        eprintln!("  {:<20} {:>12}", "total", format_duration(self.started.elapsed()));
         tests.skipped.iter().for_each(|line| eprintln!("{line}"));
         if *tests != TestCounts::default() {
             eprintln!("{} passed, {} failed, {} skipped", tests.passed, tests.failed, tests.skipped.len());
@@ -144,7 +144,7 @@ mod tests {
         for name in [FORMAT, LINTS, "tests"] {
             checks.run(name, || if name == failing { bail!("expected failure") } else { Ok(()) });
         }
-        checks.close().unwrap_err().to_string()
+        checks.finish().unwrap_err().to_string()
     }
 
     #[test]
@@ -158,14 +158,14 @@ mod tests {
     fn only_result_lines_are_counted() {
         let checks = Checks::default();
         let skipped = "test a::b ... ignored, needs nginx";
-        checks.count(skipped);
-        checks.count(
+        checks.count_tests(skipped);
+        checks.count_tests(
             "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 2 filtered out; finished in 0.01s",
         );
-        checks.count("test result: FAILED. 2 passed; 4 failed; 0 ignored; 0 measured; 0 filtered out");
-        checks.count("7 passed; 7 failed");
+        checks.count_tests("test result: FAILED. 2 passed; 4 failed; 0 ignored; 0 measured; 0 filtered out");
+        checks.count_tests("7 passed; 7 failed");
         assert_eq!(
-            *locked(&checks.tests),
+            *lock(&checks.tests),
             TestCounts { passed: 5, failed: 4, skipped: vec![skipped.to_owned()] }
         );
     }

@@ -55,7 +55,7 @@ fn paths(tree: &str) -> Vec<String> {
 }
 
 /// Returns the other modules that a module refers to.
-fn used(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet<Module> {
+fn imported_modules(module: &Module, code: &str, all: &BTreeMap<Module, String>) -> BTreeSet<Module> {
     let is_statement = |at: usize| {
         let before = code[..at].rsplit('\n').next().unwrap_or_default().trim();
         matches!(before, "" | "pub") || (before.starts_with("pub(") && before.ends_with(')'))
@@ -88,7 +88,7 @@ fn dependencies(crate_root: &str, within: &[&str]) -> Graph {
     let mut all = BTreeMap::new();
     files(&directory, &within, &mut all);
     assert!(all.len() > 2, "too few modules were found");
-    all.iter().map(|(module, code)| (module.clone(), used(module, code, &all))).collect()
+    all.iter().map(|(module, code)| (module.clone(), imported_modules(module, code, &all))).collect()
 }
 
 /// Merges each top-level module with its submodules.

@@ -22,7 +22,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     compile_node(project, &progress)?;
     let mut command = Command::new(node_program(project));
     command.arg("demo");
-    if bundle::is_there(project) {
+    if bundle::is_up_to_date(project) {
         command.env(PAGE, project.dist());
     } else if let Err(why) = page::check(project) {
         progress.print(&format!("  {why:#}; run `cargo xtask bundle` to build the current one"));
@@ -44,7 +44,7 @@ pub(crate) fn bundle(project: &Project) -> Result<()> {
 
 /// Installs the tools for `needs` and concurrently builds the dashboard.
 pub(crate) fn build_page(project: &Project, needs: &[Need]) -> Result<Tools> {
-    let tools = tools::ensure_beside(project, needs, |progress| bundle::compile_ahead(project, progress))?;
+    let tools = tools::ensure_while(project, needs, |progress| bundle::precompile(project, progress))?;
     bundle::ensure(project, &tools)?;
     Ok(tools)
 }
@@ -56,7 +56,7 @@ pub(crate) fn compile_node(project: &Project, progress: &Progress) -> Result<()>
     progress.run("node", about, |step| {
         let mut command = project.cargo();
         command.args(["build", "--locked", "--workspace", "--bin", "rumormill"]);
-        process::quiet_cargo(step, &mut command)
+        process::run_cargo_quietly(step, &mut command)
     })
 }
 
@@ -75,5 +75,5 @@ fn exec(command: &mut Command) -> Result<()> {
 
 #[cfg(not(unix))]
 fn exec(command: &mut Command) -> Result<()> {
-    process::open(command).with_context(|| "the demo failed")
+    process::run(command).with_context(|| "the demo failed")
 }

@@ -121,7 +121,7 @@ mod tests {
 
     /// Returns the dependencies between the top-level modules of `core`, from the `crate::` paths in their
     /// files. Dependencies on `base` are omitted.
-    fn modules(src: &Path) -> Graph {
+    fn module_dependencies(src: &Path) -> Graph {
         let modules: BTreeSet<String> = fs::read_dir(src)
             .unwrap()
             .map(|entry| entry.unwrap())
@@ -152,7 +152,7 @@ mod tests {
     }
 
     /// Parses the edges of the diagram, which are lines such as `a --> b & c`.
-    fn drawn(text: &str) -> Graph {
+    fn parse_diagram(text: &str) -> Graph {
         let lines = text.lines().filter_map(|line| line.trim().split_once(" --> "));
         lines.map(|(from, to)| (from.to_owned(), to.split(" & ").map(str::to_owned).collect())).collect()
     }
@@ -160,8 +160,8 @@ mod tests {
     #[test]
     fn core_modules_match_diagram_and_have_no_cycle() {
         let root = Project::find().unwrap().root().to_owned();
-        let dependencies = modules(&root.join("core/src"));
-        assert_eq!(dependencies, drawn(&fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap()));
+        let dependencies = module_dependencies(&root.join("core/src"));
+        assert_eq!(dependencies, parse_diagram(&fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap()));
         let mut left = dependencies;
         while !left.is_empty() {
             let before = left.clone();

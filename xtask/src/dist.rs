@@ -55,7 +55,7 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let copy = project.root().join("node").join(notices::FILE);
         fs::write(&copy, &notices)?;
         let built = progress.run(architecture, "compiling the release binary, a few minutes", |step| {
-            process::quiet_cargo(step, &mut release.wheel_command(&maturin, &path, &target))
+            process::run_cargo_quietly(step, &mut release.wheel_command(&maturin, &path, &target))
         });
         fs::remove_file(copy)?;
         built?;
@@ -177,7 +177,7 @@ impl<'a> Release<'a> {
 fn last_commit(project: &Project, format: &str) -> Result<String> {
     let root = project.root().display().to_string();
     let format = format!("--format={format}");
-    process::answer("git", &["-C", &root, "log", "-1", "--no-show-signature", &format])
+    process::stdout_of("git", &["-C", &root, "log", "-1", "--no-show-signature", &format])
         .context("failed to read the time of the last commit; run this command in a git clone")
 }
 

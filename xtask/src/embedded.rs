@@ -28,8 +28,8 @@ pub(crate) fn check(project: &Project) -> Result<()> {
         rustc.arg("--extern").arg(format!("{name}={library}"));
         rustc.arg("-L").arg(Path::new(library).with_file_name(""));
     }
-    process::open(&mut rustc)?;
-    process::open(&mut Command::new(program))
+    process::run(&mut rustc)?;
+    process::run(&mut Command::new(program))
 }
 
 /// Returns cargo's messages. The usual profile lets cargo reuse the dependencies whose features are unchanged.

@@ -99,14 +99,14 @@ fn compress(path: &Path) -> Result<()> {
     by_gzip.write_all(&bytes)?;
     for (ending, compressed) in COMPRESSED.into_iter().zip([by_brotli, by_gzip.finish()?]) {
         if compressed.len() < bytes.len() {
-            fs::write(with_ending(path, ending), compressed)?;
+            fs::write(with_suffix(path, ending), compressed)?;
         }
     }
     Ok(())
 }
 
 /// Returns the path of a file's compressed copy.
-pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, ending: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
     name.push(ending);
@@ -141,7 +141,7 @@ pub(crate) fn all_files(folder: &Path) -> Result<Vec<PathBuf>> {
 mod tests {
     use super::*;
 
-    fn built() -> PathBuf {
+    fn sample_bundle() -> PathBuf {
         static NUMBER: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let folder = env::temp_dir().join(format!("rumormill-finish-{}-{number}", std::process::id()));
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn worker_script_name_contains_module_hash() {
-        let folder = built();
+        let folder = sample_bundle();
         write_worker(&folder).unwrap();
         let read = |name| fs::read_to_string(folder.join(name)).unwrap();
         assert_eq!(read("index.html"), "<link href='./worker-1f.js'>");
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn style_sheets_are_joined_in_order_without_comments() {
-        let folder = built();
+        let folder = sample_bundle();
         let link = |name| format!("<link rel=\"stylesheet\" href=\"./{name}.css\"/>\n");
         fs::write(folder.join("index.html"), format!("<head>\n{}{}</head>", link("b"), link("a"))).unwrap();
         fs::write(folder.join("b.css"), "/* First. */b {}").unwrap();
@@ -178,13 +178,13 @@ mod tests {
 
     #[test]
     fn only_compressible_files_get_compressed_copies() {
-        let folder = built();
+        let folder = sample_bundle();
         fs::write(folder.join("short.txt"), "x").unwrap();
         compress_all(&folder).unwrap();
         for ending in COMPRESSED {
-            let copy = with_ending(&folder.join("page-1f_bg.wasm"), ending);
+            let copy = with_suffix(&folder.join("page-1f_bg.wasm"), ending);
             assert!(fs::metadata(copy).unwrap().len() < 100);
-            assert!(!with_ending(&folder.join("short.txt"), ending).exists());
+            assert!(!with_suffix(&folder.join("short.txt"), ending).exists());
         }
         fs::remove_dir_all(folder).unwrap();
     }

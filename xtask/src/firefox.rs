@@ -19,5 +19,5 @@ pub(crate) fn run(project: &Project) -> Result<()> {
     }
     let checks = Checks::default();
     checks.run("firefox", || groups::run_tests(&checks, isolated(&command), 1, || ()));
-    checks.close()
+    checks.finish()
 }

@@ -44,7 +44,7 @@ const WASM_CORE: [&str; 3] = ["--lib", "--test", "core"];
 pub(crate) fn run(project: &Project, groups: &[Group]) -> Result<()> {
     let checks = Checks::default();
     run_with(project, groups, &checks, || ());
-    checks.close()
+    checks.finish()
 }
 
 /// Runs the groups, and `background` at low priority once the tests have been built.
@@ -84,11 +84,14 @@ pub(crate) fn run_with(
             background();
             let Some(tools) = tools.wait() else { return };
             if has(Group::Wasm) {
-                checks.run("wasm traces", || run_tests(checks, wasm(project, tools, &WASM_TRACES), 1, || ()));
+                checks.run("wasm traces", || {
+                    run_tests(checks, wasm_command(project, tools, &WASM_TRACES), 1, || ())
+                });
             }
             if has(Group::WasmCore) {
-                checks
-                    .run("wasm core tests", || run_tests(checks, wasm(project, tools, &WASM_CORE), 1, || ()));
+                checks.run("wasm core tests", || {
+                    run_tests(checks, wasm_command(project, tools, &WASM_CORE), 1, || ())
+                });
             }
         });
 
@@ -97,10 +100,12 @@ pub(crate) fn run_with(
             .then(|| checks.run("test build", || build(project, groups)))
             .flatten();
         if has(Group::Native) {
-            checks.run("native tests", || run_tests(checks, test(project), NATIVE_THREADS, || hold = None));
+            checks.run("native tests", || {
+                run_tests(checks, test_command(project), NATIVE_THREADS, || hold = None)
+            });
         }
         if has(Group::Hundred) {
-            checks.run("hundred tests", || run_tests(checks, hundred(project), 1, || ()));
+            checks.run("hundred tests", || run_tests(checks, hundred_command(project), 1, || ()));
         }
         drop(hold);
         if let (Some(e2e), Some(tools)) = (e2e, tools.wait()) {
@@ -129,8 +134,8 @@ pub(crate) fn e2e_command(project: &Project, tools: &Tools, program: &Path) -> C
     let mut command = Command::new(program);
     command.current_dir(project.root().join("e2e"));
     set_browser_environment(project, tools, &mut command);
-    command.envs(tools.clients.iter().cloned());
-    tools.offer(&mut command);
+    command.envs(&tools.clients);
+    tools.add_to_path(&mut command);
     command
 }
 
@@ -143,13 +148,13 @@ pub(crate) fn run_tests(
 ) -> Result<()> {
     command.env("RUST_TEST_THREADS", threads.to_string());
     let mut stopwatch = Stopwatch::new(threads);
-    let watched = process::watched(&mut command, |line| {
+    let outcome = process::run_and_read_output(&mut command, |line| {
         on_output();
-        checks.count(line);
+        checks.count_tests(line);
         checks.add_test_times(stopwatch.handle_line(line, Instant::now()));
     })?;
-    if !watched.succeeded {
-        bail!("{}", watched.why.join("\n"));
+    if !outcome.succeeded {
+        bail!("{}", outcome.error_lines.join("\n"));
     }
     Ok(())
 }
@@ -166,9 +171,9 @@ pub(crate) struct Programs {
 /// Builds the binary and the tests of `groups`.
 pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
     if groups.contains(&Group::Native) {
-        process::open(test(project).arg("--no-run"))?;
+        process::run(test_command(project).arg("--no-run"))?;
     }
-    let mut command = test(project);
+    let mut command = test_command(project);
     // Selecting an integration test of the node makes cargo build the `rumormill` binary.
     command.args(["--no-run", "--test", "reference"]).args(E2E_TARGETS);
     let output = command.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()).output()?;
@@ -192,21 +197,21 @@ pub(crate) fn build(project: &Project, groups: &[Group]) -> Result<Programs> {
 ///
 /// The command always selects the whole workspace. The selected packages determine the features of shared
 /// dependencies, so a different selection would recompile those dependencies.
-fn test(project: &Project) -> Command {
+fn test_command(project: &Project) -> Command {
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--workspace"]);
     command
 }
 
 /// Returns the command for the hundred-node tests, which use the release profile like the shipped binary.
-fn hundred(project: &Project) -> Command {
-    let mut command = test(project);
+fn hundred_command(project: &Project) -> Command {
+    let mut command = test_command(project);
     command.args(["--release", "--test", "hundred"]);
     command
 }
 
 /// Returns the command that runs the selected `tests` under WASI.
-fn wasm(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
+fn wasm_command(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     let script = project.root().join("xtask").join("wasi.py");
     let mut command = project.cargo();
     command.args(["test", "--locked", "--no-fail-fast", "--target", targets::TESTS]);
@@ -215,7 +220,7 @@ fn wasm(project: &Project, tools: &Tools, tests: &[&str]) -> Command {
     if let Some(wasmtime) = &tools.wasmtime {
         command.env("PYTHONPATH", wasmtime);
     }
-    tools.offer(&mut command);
+    tools.add_to_path(&mut command);
     command
 }
 

@@ -26,5 +26,5 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         command.args(filter);
         checks.run(name, || groups::run_tests(&checks, isolated(&command), threads, || ()));
     }
-    checks.close()
+    checks.finish()
 }

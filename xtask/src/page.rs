@@ -31,20 +31,20 @@ pub(crate) fn renew(project: &Project) -> Result<()> {
         let content = fs::read(&plain)?;
         standalone::check_built(&content)
             .with_context(|| format!("{} cannot be distributed", plain.display()))?;
-        let packed = finish::with_ending(&plain, COMPRESSED[0]);
+        let packed = finish::with_suffix(&plain, COMPRESSED[0]);
         let path = if packed.is_file() { packed } else { plain };
         let copy = to.join(path.strip_prefix(&from).expect("the file is in dist/"));
         fs::create_dir_all(copy.parent().expect("the path has a parent"))?;
         fs::copy(path, copy)?;
     }
-    fs::write(noted(project), ids(project)?)?;
+    fs::write(source_ids_file(project), source_ids(project)?)?;
     Ok(())
 }
 
 /// Fails if the prebuilt copy was not built from the committed sources.
 pub(crate) fn check(project: &Project) -> Result<()> {
-    let noted = fs::read_to_string(noted(project))?;
-    let now = ids(project)?;
+    let noted = fs::read_to_string(source_ids_file(project))?;
+    let now = source_ids(project)?;
     let changed: Vec<&str> = now
         .lines()
         .filter(|line| !noted.lines().any(|noted| noted == *line))
@@ -55,7 +55,7 @@ pub(crate) fn check(project: &Project) -> Result<()> {
 }
 
 /// Returns the git object ID of each source, one per line.
-fn ids(project: &Project) -> Result<String> {
+fn source_ids(project: &Project) -> Result<String> {
     let id = |source: &str| {
         let id = git(project, &["rev-parse", &format!("HEAD:{source}")])?;
         Ok(format!("{source} {id}\n"))
@@ -65,7 +65,7 @@ fn ids(project: &Project) -> Result<String> {
 
 fn git(project: &Project, arguments: &[&str]) -> Result<String> {
     let root = project.root().display().to_string();
-    process::answer("git", &[&["-C", &root][..], arguments].concat())
+    process::stdout_of("git", &[&["-C", &root][..], arguments].concat())
         .context("failed to query git for the dashboard's sources")
 }
 
@@ -73,6 +73,6 @@ fn folder(project: &Project) -> PathBuf {
     project.root().join("page")
 }
 
-fn noted(project: &Project) -> PathBuf {
+fn source_ids_file(project: &Project) -> PathBuf {
     folder(project).join("made-from")
 }

@@ -27,7 +27,7 @@ const EXCERPT_BEFORE: usize = 30;
 const EXCERPT_AFTER: usize = 5;
 
 /// Runs a command and shows its output only as progress. If it fails, the error contains its last lines.
-pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
+pub(crate) fn run_quietly(step: &Step, command: &mut Command) -> Result<()> {
     let shown = describe(command);
     let mut child = command
         .stdin(Stdio::null())
@@ -40,15 +40,15 @@ pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
     let err = child.stderr.take().expect("stderr is piped");
     let tail = thread::scope(|scope| {
         let more = lines.clone();
-        scope.spawn(move || pump(out, &more));
-        scope.spawn(move || pump(err, &lines));
+        scope.spawn(move || send_lines(out, &more));
+        scope.spawn(move || send_lines(err, &lines));
         let mut tail = VecDeque::new();
         for line in received {
-            if let Some(progress) = progress(&line) {
-                step.note(progress);
+            if let Some(progress) = parse_progress(&line) {
+                step.set_status(progress);
                 continue;
             }
-            step.note(&line);
+            step.set_status(&line);
             if tail.len() == TAIL_LINES_MAX {
                 tail.pop_front();
             }
@@ -63,15 +63,15 @@ pub(crate) fn quiet(step: &Step, command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Like [`quiet`], for a command that is or runs cargo. Enables cargo's progress output.
-pub(crate) fn quiet_cargo(step: &Step, command: &mut Command) -> Result<()> {
+/// Like [`run_quietly`], for a command that is or runs cargo. Enables cargo's progress output.
+pub(crate) fn run_cargo_quietly(step: &Step, command: &mut Command) -> Result<()> {
     command.env("CARGO_TERM_COLOR", "never");
     command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "100");
-    quiet(step, command)
+    run_quietly(step, command)
 }
 
 /// Runs a command with its output shown, and returns an error if it fails.
-pub(crate) fn open(command: &mut Command) -> Result<()> {
+pub(crate) fn run(command: &mut Command) -> Result<()> {
     let shown = describe(command);
     let status = command.status().with_context(|| format!("cannot start `{shown}`"))?;
     if !status.success() {
@@ -80,21 +80,21 @@ pub(crate) fn open(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// The outcome of a [`watched`] command.
+/// The outcome of a [`run_and_read_output`] command.
 #[derive(Debug)]
-pub(crate) struct Watched {
+pub(crate) struct Outcome {
     pub(crate) succeeded: bool,
     /// The output lines around each error that the command printed to standard error.
-    pub(crate) why: Vec<String>,
+    pub(crate) error_lines: Vec<String>,
 }
 
-/// Runs cargo or a test program with its output shown, and also passes each line of its standard output to `each`.
-pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Result<Watched> {
+/// Runs cargo or a test program with its output shown, and also passes each line of its standard output to `on_line`.
+pub(crate) fn run_and_read_output(command: &mut Command, mut on_line: impl FnMut(&str)) -> Result<Outcome> {
     let shown = describe(command);
-    let is_free = |name| env::var_os(name).is_none();
+    let is_unset = |name| env::var_os(name).is_none();
     if stderr().is_terminal()
-        && is_free("CARGO_TERM_COLOR")
-        && is_free("NO_COLOR")
+        && is_unset("CARGO_TERM_COLOR")
+        && is_unset("NO_COLOR")
         && env::var("TERM").is_ok_and(|term| term != "dumb")
     {
         // Cargo cannot detect the terminal through the pipe.
@@ -111,59 +111,60 @@ pub(crate) fn watched(command: &mut Command, mut each: impl FnMut(&str)) -> Resu
     thread::scope(|scope| {
         scope.spawn(|| {
             for line in lines(err) {
-                locked(&excerpts).add(&line, true);
+                lock(&excerpts).add(&line, true);
                 eprintln!("{line}");
             }
         });
         for line in lines(out) {
             // Record the line before printing it, so that it precedes cargo's error about the failed test,
             // which arrives on stderr.
-            locked(&excerpts).add(&line, false);
+            lock(&excerpts).add(&line, false);
             writeln!(stdout(), "{line}").context("cannot print")?;
-            each(&line);
+            on_line(&line);
         }
         anyhow::Ok(())
     })?;
     let succeeded = child.wait().with_context(|| format!("failed to wait for `{shown}`"))?.success();
-    let Excerpts { before, kept, .. } = excerpts.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let Excerpts { recent_lines, kept_lines, .. } =
+        excerpts.into_inner().unwrap_or_else(PoisonError::into_inner);
     // A test program that was not started by cargo lists its failures last.
-    let why = if kept.is_empty() { before.into() } else { kept };
-    Ok(Watched { succeeded, why: if succeeded { Vec::new() } else { why } })
+    let error_lines = if kept_lines.is_empty() { recent_lines.into() } else { kept_lines };
+    Ok(Outcome { succeeded, error_lines: if succeeded { Vec::new() } else { error_lines } })
 }
 
 /// Collects the lines around each error in a long output.
 #[derive(Debug, Default)]
 struct Excerpts {
     /// The most recent lines of both streams that are not yet part of an excerpt.
-    before: VecDeque<String>,
+    recent_lines: VecDeque<String>,
     /// Number of further lines that belong to the most recent error.
-    after: usize,
-    kept: Vec<String>,
+    lines_to_keep: usize,
+    kept_lines: Vec<String>,
 }
 
 impl Excerpts {
     /// Processes one line. An excerpt starts at each `error` line, with which cargo reports a failed or
     /// killed program.
     fn add(&mut self, line: &str, is_error_stream: bool) {
-        let plain = uncoloured(line);
+        let plain = strip_colours(line);
         if is_error_stream && plain.starts_with("error") {
-            self.kept.extend(self.before.drain(..));
-            self.after = EXCERPT_AFTER;
+            self.kept_lines.extend(self.recent_lines.drain(..));
+            self.lines_to_keep = EXCERPT_AFTER;
         }
-        if is_error_stream && self.after > 0 {
-            self.after -= 1;
-            self.kept.push(plain);
+        if is_error_stream && self.lines_to_keep > 0 {
+            self.lines_to_keep -= 1;
+            self.kept_lines.push(plain);
             return;
         }
-        if self.before.len() == EXCERPT_BEFORE {
-            self.before.pop_front();
+        if self.recent_lines.len() == EXCERPT_BEFORE {
+            self.recent_lines.pop_front();
         }
-        self.before.push_back(plain);
+        self.recent_lines.push_back(plain);
     }
 }
 
 /// Removes colour escape sequences (ECMA-48, Select Graphic Rendition).
-fn uncoloured(line: &str) -> String {
+fn strip_colours(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -181,7 +182,7 @@ fn lines(from: impl Read) -> impl Iterator<Item = String> {
 }
 
 /// Locks a mutex, even if another thread has panicked.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -194,7 +195,7 @@ pub(crate) fn lower_priority(_nice: i32) {
 }
 
 /// Returns the standard output of a program without trailing whitespace, or `None` if it is missing or fails.
-pub(crate) fn answer(program: impl AsRef<OsStr>, arguments: &[&str]) -> Option<String> {
+pub(crate) fn stdout_of(program: impl AsRef<OsStr>, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).stderr(Stdio::null()).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
 }
@@ -224,7 +225,7 @@ fn describe(command: &Command) -> String {
 }
 
 /// Sends each line to `into`. Carriage returns, with which progress bars redraw themselves, also end a line.
-fn pump(from: impl Read, into: &Sender<String>) {
+fn send_lines(from: impl Read, into: &Sender<String>) {
     let mut line = Vec::new();
     for byte in BufReader::new(from).bytes() {
         let Ok(byte) = byte else { break };
@@ -246,7 +247,7 @@ fn pump(from: impl Read, into: &Sender<String>) {
 }
 
 /// Extracts the text, such as `45/310: syn, serde`, from cargo's progress bar.
-fn progress(line: &str) -> Option<&str> {
+fn parse_progress(line: &str) -> Option<&str> {
     let bar = line.strip_prefix("Building [").or_else(|| line.strip_prefix("Fetch ["))?;
     bar.split_once("] ").map(|(_, rest)| rest)
 }
@@ -257,8 +258,8 @@ mod tests {
 
     #[test]
     fn progress_text_is_extracted_from_bar() {
-        assert_eq!(progress("Building [====>    ] 45/310: syn"), Some("45/310: syn"));
-        assert_eq!(progress("Compiling syn v2.0.0"), None);
+        assert_eq!(parse_progress("Building [====>    ] 45/310: syn"), Some("45/310: syn"));
+        assert_eq!(parse_progress("Compiling syn v2.0.0"), None);
     }
 
     #[test]
@@ -273,10 +274,13 @@ mod tests {
         for index in 0..100 {
             excerpts.add(&format!("more {index} ... ok"), false);
         }
-        let kept = excerpts.kept;
-        assert_eq!(kept.len(), EXCERPT_BEFORE + 3);
-        assert_eq!(kept[0], format!("test {} ... ok", 100 - EXCERPT_BEFORE));
-        assert_eq!(kept[EXCERPT_BEFORE..], ["error: test failed", "Caused by:", "     Running the next"]);
+        let kept_lines = excerpts.kept_lines;
+        assert_eq!(kept_lines.len(), EXCERPT_BEFORE + 3);
+        assert_eq!(kept_lines[0], format!("test {} ... ok", 100 - EXCERPT_BEFORE));
+        assert_eq!(
+            kept_lines[EXCERPT_BEFORE..],
+            ["error: test failed", "Caused by:", "     Running the next"]
+        );
     }
 
     #[cfg(unix)]
@@ -284,18 +288,19 @@ mod tests {
     fn failed_command_reports_its_error_lines() {
         let script = "echo one; echo two >&2; echo 'error: test failed' >&2; echo 'died of it' >&2; exit 3";
         let mut seen = Vec::new();
-        let watched =
-            watched(Command::new("sh").args(["-c", script]), |line| seen.push(line.to_owned())).unwrap();
-        assert!(!watched.succeeded);
+        let outcome =
+            run_and_read_output(Command::new("sh").args(["-c", script]), |line| seen.push(line.to_owned()))
+                .unwrap();
+        assert!(!outcome.succeeded);
         assert_eq!(seen, ["one"]);
-        let errors: Vec<&String> = watched.why.iter().filter(|line| *line != "one").collect();
+        let errors: Vec<&String> = outcome.error_lines.iter().filter(|line| *line != "one").collect();
         assert_eq!(errors, ["two", "error: test failed", "died of it"]);
     }
 
     #[test]
     fn lines_end_at_line_feed_or_carriage_return() {
         let (lines, received) = channel();
-        pump(&b"one\rtwo\r\nthree"[..], &lines);
+        send_lines(&b"one\rtwo\r\nthree"[..], &lines);
         drop(lines);
         assert_eq!(received.iter().collect::<Vec<_>>(), ["one", "two", "three"]);
     }

@@ -22,10 +22,10 @@ const LINE_COLUMNS: usize = 79;
 /// A handle to the global progress display.
 pub(crate) struct Progress(());
 
-static STATE: Mutex<State> = Mutex::new(State { terminal: false, rows: Vec::new(), next_id: 0 });
+static STATE: Mutex<State> = Mutex::new(State { is_terminal: false, rows: Vec::new(), next_id: 0 });
 
 struct State {
-    terminal: bool,
+    is_terminal: bool,
     rows: Vec<Row>,
     next_id: u64,
 }
@@ -33,7 +33,7 @@ struct State {
 struct Row {
     id: u64,
     name: String,
-    note: String,
+    status: String,
     started: Instant,
 }
 
@@ -46,16 +46,16 @@ impl Progress {
     pub(crate) fn new() -> Self {
         static STARTED: Once = Once::new();
         STARTED.call_once(|| {
-            let terminal = stderr().is_terminal()
+            let is_terminal = stderr().is_terminal()
                 && env::var_os("CI").is_none()
                 && env::var_os("TERM").is_none_or(|term| term != "dumb");
-            state().terminal = terminal;
-            let tick = if terminal { TICK_TERMINAL } else { TICK_PLAIN };
+            state().is_terminal = is_terminal;
+            let tick = if is_terminal { TICK_TERMINAL } else { TICK_PLAIN };
             // The thread runs until the program exits. It prints nothing while no step is running.
             thread::spawn(move || {
                 loop {
                     thread::sleep(tick);
-                    state().paint();
+                    state().redraw();
                 }
             });
         });
@@ -75,14 +75,14 @@ impl Progress {
             state.print(&format!("  {name}: {about}"));
             let id = state.next_id;
             state.next_id += 1;
-            state.rows.push(Row { id, name: name.to_owned(), note: String::new(), started });
+            state.rows.push(Row { id, name: name.to_owned(), status: String::new(), started });
             Step { id }
         };
         let result = work(&step);
         let mut state = state();
         state.rows.retain(|row| row.id != step.id);
         let outcome = if result.is_ok() { "done" } else { "FAILED" };
-        state.print(&format!("  {name}: {outcome} after {}", duration(started.elapsed())));
+        state.print(&format!("  {name}: {outcome} after {}", format_duration(started.elapsed())));
         result
     }
 
@@ -94,38 +94,38 @@ impl Progress {
 
 impl Step {
     /// Sets the progress text of this step.
-    pub(crate) fn note(&self, text: &str) {
+    pub(crate) fn set_status(&self, text: &str) {
         let mut state = state();
         if let Some(row) = state.rows.iter_mut().find(|row| row.id == self.id) {
-            text.clone_into(&mut row.note);
+            text.clone_into(&mut row.status);
         }
     }
 }
 
 impl State {
     fn print(&mut self, line: &str) {
-        self.wipe();
+        self.clear_line();
         eprintln!("{line}");
     }
 
-    fn wipe(&self) {
-        if self.terminal {
+    fn clear_line(&self) {
+        if self.is_terminal {
             eprint!("\r\x1b[2K");
             // A closed terminal must not stop the work.
             let _ = stderr().flush();
         }
     }
 
-    fn paint(&self) {
+    fn redraw(&self) {
         if self.rows.is_empty() {
             return;
         }
-        if self.terminal {
+        if self.is_terminal {
             eprint!("\r\x1b[2K{}", status_line(&self.rows, LINE_COLUMNS));
             let _ = stderr().flush();
         } else {
             for row in &self.rows {
-                eprintln!("  {}: {} {}", row.name, duration(row.started.elapsed()), row.note);
+                eprintln!("  {}: {} {}", row.name, format_duration(row.started.elapsed()), row.status);
             }
         }
     }
@@ -135,8 +135,8 @@ fn status_line(rows: &[Row], columns: usize) -> String {
     let each = columns / rows.len().max(1);
     let mut line = String::new();
     for row in rows {
-        let mut part = format!("{} {}", row.name, duration(row.started.elapsed()));
-        let _ = write!(part, " {}", row.note);
+        let mut part = format!("{} {}", row.name, format_duration(row.started.elapsed()));
+        let _ = write!(part, " {}", row.status);
         let shown: String = part.chars().take(each.saturating_sub(3)).collect();
         if !line.is_empty() {
             line.push_str(" | ");
@@ -147,7 +147,7 @@ fn status_line(rows: &[Row], columns: usize) -> String {
 }
 
 /// Formats a duration in seconds, or in minutes and seconds from one minute on.
-pub(crate) fn duration(time: Duration) -> String {
+pub(crate) fn format_duration(time: Duration) -> String {
     let seconds = time.as_secs();
     if seconds >= 60 {
         format!("{} min {:02} s", seconds / 60, seconds % 60)
@@ -169,15 +169,19 @@ mod tests {
 
     #[test]
     fn durations_are_formatted_by_magnitude() {
-        assert_eq!(duration(Duration::from_millis(1_240)), "1.2 s");
-        assert_eq!(duration(Duration::from_secs(42)), "42 s");
-        assert_eq!(duration(Duration::from_secs(125)), "2 min 05 s");
+        assert_eq!(format_duration(Duration::from_millis(1_240)), "1.2 s");
+        assert_eq!(format_duration(Duration::from_secs(42)), "42 s");
+        assert_eq!(format_duration(Duration::from_secs(125)), "2 min 05 s");
     }
 
     #[test]
     fn status_line_divides_width_between_steps() {
-        let row =
-            |name: &str| Row { id: 0, name: name.to_owned(), note: "x".repeat(100), started: Instant::now() };
+        let row = |name: &str| Row {
+            id: 0,
+            name: name.to_owned(),
+            status: "x".repeat(100),
+            started: Instant::now(),
+        };
         let line = status_line(&[row("trunk"), row("node")], LINE_COLUMNS);
         assert!(line.len() <= LINE_COLUMNS, "{line}");
         assert!(line.contains("trunk"), "{line}");

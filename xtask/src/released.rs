@@ -55,12 +55,12 @@ pub(crate) fn run(project: &Project) -> Result<()> {
         let source = release.extract(project)?;
         let copy = copy_project(project, release)?;
         checks.run(&format!("{version} binary"), || {
-            mixed_versions(project, &release.build(project, &progress, &source)?)
+            check_mixed_versions(project, &release.build(project, &progress, &source)?)
         });
-        checks.run(&format!("{version} examples"), || examples(project, &source, &copy));
-        checks.run(&format!("{version} Rust API"), || rust_api(project, &progress, &source, &copy));
+        checks.run(&format!("{version} examples"), || check_examples(project, &source, &copy));
+        checks.run(&format!("{version} Rust API"), || check_rust_api(project, &progress, &source, &copy));
     }
-    checks.close()
+    checks.finish()
 }
 
 impl Release {
@@ -87,7 +87,7 @@ impl Release {
         let target = directory(project).join(self.version).join("target");
         let settings =
             ["incremental=false", "package.rumormill-core.opt-level=0", "package.rumormill-sim.opt-level=0"];
-        let mut cargo = sharing_dependencies(project, source, &target)?;
+        let mut cargo = cargo_with_shared_build(project, source, &target)?;
         build_binary_and_example(&mut cargo);
         // Dependencies are reused only if their profile is the same as in the project's own builds.
         let profile = source.with_file_name("profile.toml");
@@ -97,10 +97,10 @@ impl Release {
             cargo.args(["--config", &format!("profile.dev.{setting}")]);
         }
         progress.run(&format!("rumormill {}", self.version), "compiling the released binary", |step| {
-            process::quiet_cargo(step, &mut cargo)
+            process::run_cargo_quietly(step, &mut cargo)
         })?;
         let binary = target.join("debug").join(format!("rumormill{EXE_SUFFIX}"));
-        let reported = process::answer(&binary, &["--version"]).unwrap_or_default();
+        let reported = process::stdout_of(&binary, &["--version"]).unwrap_or_default();
         ensure!(
             reported.split_whitespace().nth(1) == Some(self.version),
             "the binary built for {} reports `{reported}`; run `cargo clean` and retry",
@@ -135,7 +135,7 @@ fn directory(project: &Project) -> PathBuf {
 
 /// Returns a cargo command for the workspace in `root`. It keeps intermediate artifacts in the project's build directory and
 /// puts final artifacts in `target`, so that it never replaces the project's own binary.
-fn sharing_dependencies(project: &Project, root: &Path, target: &Path) -> Result<Command> {
+fn cargo_with_shared_build(project: &Project, root: &Path, target: &Path) -> Result<Command> {
     let metadata = project.metadata()?;
     let shared = metadata["build_directory"].as_str().context("cargo metadata has no build directory")?;
     let mut cargo = project.cargo();
@@ -150,10 +150,10 @@ fn build_binary_and_example(cargo: &mut Command) -> &mut Command {
 }
 
 /// Runs `testkit versions` with the released binary and the current one.
-fn mixed_versions(project: &Project, released: &Path) -> Result<()> {
-    process::open(build_binary_and_example(&mut project.cargo()))?;
+fn check_mixed_versions(project: &Project, released: &Path) -> Result<()> {
+    process::run(build_binary_and_example(&mut project.cargo()))?;
     let current = demo::node_program(project);
-    process::open(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
+    process::run(testkit::debug_build(project)?.arg("versions").arg(released).arg(current))
 }
 
 /// Copies the working tree for the comparison with `release` and returns the directory of the copy.
@@ -162,7 +162,7 @@ fn copy_project(project: &Project, release: &Release) -> Result<PathBuf> {
     let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
     let root = project.root().to_str().context("the project's path is not valid UTF-8")?;
     let files =
-        process::answer("git", &[&["-C", root][..], &list].concat()).context("git ls-files failed")?;
+        process::stdout_of("git", &[&["-C", root][..], &list].concat()).context("git ls-files failed")?;
     let mut written = HashSet::new();
     for file in files.lines() {
         // Git also lists tracked files that have been deleted.
@@ -190,20 +190,20 @@ fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<()> {
 }
 
 /// Type-checks the release's examples against the current libraries, by writing them over those in `copy`.
-fn examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
+fn check_examples(project: &Project, source: &Path, copy: &Path) -> Result<()> {
     let directories = LIBRARIES.map(|library| source.join(library).join("examples"));
     for examples in directories.iter().filter(|examples| examples.is_dir()) {
         for file in finish::all_files(examples)? {
             write_if_changed(&copy.join(file.strip_prefix(source)?), &fs::read(&file)?)?;
         }
     }
-    let mut cargo = sharing_dependencies(project, copy, &directory(project).join("copy-target"))?;
+    let mut cargo = cargo_with_shared_build(project, copy, &directory(project).join("copy-target"))?;
     // Not `--locked`: cargo has to record the version of the copy in the lock file.
-    process::open(cargo.args(["check", "--workspace", "--examples"]))
+    process::run(cargo.args(["check", "--workspace", "--examples"]))
 }
 
 /// Compares the public API of the libraries in `copy` with that of the release in `source`.
-fn rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) -> Result<()> {
+fn check_rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) -> Result<()> {
     let mut tool = Command::new(tools::semver_checks(project, progress)?);
     // Without `--release-type`, a new minor version before 1.0 would be allowed to break anything.
     tool.current_dir(copy).args(["semver-checks", "--release-type", "patch"]);
@@ -221,7 +221,7 @@ fn rust_api(project: &Project, progress: &Progress, source: &Path, copy: &Path) 
     }
     // The tool ignores items that are hidden from the documentation, and this flag reveals them.
     tool.env("RUSTDOCFLAGS", "--cfg semver_checks");
-    process::open(tool.env("CARGO_TARGET_DIR", target))
+    process::run(tool.env("CARGO_TARGET_DIR", target))
 }
 
 #[cfg(test)]

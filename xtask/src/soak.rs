@@ -11,7 +11,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let package = ["--locked", "--package", "rumormill-node"];
     let build = |features: &[&str]| {
         let mut cargo = project.cargo();
-        process::open(
+        process::run(
             cargo.arg("build").args(package).args(["--release", "--bin", "rumormill"]).args(features),
         )
     };
@@ -25,5 +25,5 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<()> {
     let mut soak = testkit::debug_build(project)?;
     soak.arg("soak");
     soak.arg("--program").arg(program).arg("--next").arg(next);
-    process::open(soak.args(arguments))
+    process::run(soak.args(arguments))
 }

@@ -11,5 +11,5 @@ pub(crate) fn run(project: &Project, names: &[String]) -> Result<()> {
     let file = if names.is_empty() { PAGE } else { "-" };
     let mut command = project.cargo();
     command.args(["run", "--locked", "--release", "--package", "rumormill-sim", "--example", "tables", "--"]);
-    process::open(command.arg(file).args(names))
+    process::run(command.arg(file).args(names))
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 /// Builds the program without optimisation, and returns a command that runs it.
 pub(crate) fn debug_build(project: &Project) -> Result<Command> {
     // With `--workspace` and any example, dependencies get the same features as in the tests, and are reused.
-    process::open(project.cargo().args([
+    process::run(project.cargo().args([
         "build",
         "--locked",
         "--workspace",
@@ -21,12 +21,6 @@ pub(crate) fn debug_build(project: &Project) -> Result<Command> {
 
 /// Builds the program with optimisation, which a load generator needs, and returns a command that runs it.
 pub(crate) fn release_build(project: &Project) -> Result<Command> {
-    process::open(project.cargo().args([
-        "build",
-        "--locked",
-        "--release",
-        "--package",
-        "rumormill-testkit",
-    ]))?;
+    process::run(project.cargo().args(["build", "--locked", "--release", "--package", "rumormill-testkit"]))?;
     Ok(Command::new(project.target().join("release").join("testkit")))
 }

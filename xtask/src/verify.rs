@@ -19,49 +19,49 @@ use std::process::Command;
 
 /// Runs every check and prints its duration. Fails if any check failed.
 pub(crate) fn run(project: &Project) -> Result<()> {
-    let before = status(project)?;
+    let before = git_status(project)?;
     let checks = Checks::default();
     // The fast checks run first, so that formatting errors are reported immediately.
-    checks.run(FORMAT, || process::open(project.cargo().args(["fmt", "--all", "--check"])));
+    checks.run(FORMAT, || process::run(project.cargo().args(["fmt", "--all", "--check"])));
     checks.run("dependencies", || dependencies::check(&project.metadata()?));
     checks.run("self-contained", || standalone::check(project));
-    checks.run("packages", || packages(project));
+    checks.run("packages", || check_packages(project));
     targets::ensure(&Progress::new(), &Need::ALL)?;
     groups::run_with(project, &Group::USUAL, &checks, || {
-        checks.run(LINTS, || lints(project));
-        checks.run("docs", || docs(project));
-        checks.run("builds without std", || bare(project));
+        checks.run(LINTS, || check_lints(project));
+        checks.run("docs", || check_docs(project));
+        checks.run("builds without std", || check_no_std(project));
         checks.run("embedded library", || embedded::check(project));
     });
     checks.run("dashboard size", || bundle::check_size(project));
     checks.run("working tree", || {
-        ensure!(status(project)? == before, "the checks modified the working tree; see `git status`");
+        ensure!(git_status(project)? == before, "the checks modified the working tree; see `git status`");
         Ok(())
     });
-    checks.close()
+    checks.finish()
 }
 
 /// Formats the code and applies Clippy's suggestions.
 pub(crate) fn fix(project: &Project) -> Result<()> {
     clippy(project, &["--fix", "--allow-dirty", "--allow-staged"], &[])?;
-    process::open(project.cargo().args(["fmt", "--all"]))
+    process::run(project.cargo().args(["fmt", "--all"]))
 }
 
 /// Checks that the packages can be published. Other checks compile them, so this one does not.
-fn packages(project: &Project) -> Result<()> {
+fn check_packages(project: &Project) -> Result<()> {
     let mut command = project.cargo();
     command.args(["publish", "--workspace", "--dry-run", "--no-verify", "--allow-dirty", "--locked"]);
-    process::open(&mut command)
+    process::run(&mut command)
 }
 
 /// Type-checks `core` for a target that has no `std`.
-fn bare(project: &Project) -> Result<()> {
+fn check_no_std(project: &Project) -> Result<()> {
     let mut command = project.cargo();
     command.args(["check", "--quiet", "--locked", "--package", "rumormill-core", "--target", targets::BARE]);
-    process::open(&mut command)
+    process::run(&mut command)
 }
 
-fn lints(project: &Project) -> Result<()> {
+fn check_lints(project: &Project) -> Result<()> {
     clippy(project, &["--quiet", "--locked"], &["--deny", "warnings"])
 }
 
@@ -71,19 +71,19 @@ fn clippy(project: &Project, options: &[&str], lints: &[&str]) -> Result<()> {
     for targets in [&["--all-targets"][..], &groups::E2E_TARGETS[..]] {
         let mut command = project.cargo();
         command.args(["clippy", "--workspace"]).args(options).args(targets).arg("--").args(lints);
-        process::open(&mut command)?;
+        process::run(&mut command)?;
     }
     Ok(())
 }
 
-fn docs(project: &Project) -> Result<()> {
+fn check_docs(project: &Project) -> Result<()> {
     let mut command = project.cargo();
     command.args(["doc", "--quiet", "--locked", "--workspace", "--no-deps"]);
-    process::open(command.env("RUSTDOCFLAGS", "--deny warnings"))
+    process::run(command.env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
 /// Returns the output of `git status`, which is used to detect changes to the working tree.
-fn status(project: &Project) -> Result<Vec<u8>> {
+fn git_status(project: &Project) -> Result<Vec<u8>> {
     let output = Command::new("git")
         .args(["status", "--porcelain"])
         .current_dir(project.root())

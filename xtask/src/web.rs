@@ -24,5 +24,5 @@ pub(crate) fn run(project: &Project, node: &str) -> Result<()> {
     command.args(["serve", "--offline", "--address", "127.0.0.1", "--port", PORT, "--dist"]);
     // Nodes serve `dist/`, so the development build goes to a separate directory.
     command.arg(project.tools().join("serve"));
-    process::open(command.args(WATCHED.iter().flat_map(|path| ["--watch", path])))
+    process::run(command.args(WATCHED.iter().flat_map(|path| ["--watch", path])))
 }

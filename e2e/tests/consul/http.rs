@@ -22,7 +22,7 @@ pub(crate) struct Response {
 }
 
 /// A request whose response has not been read yet.
-pub(crate) struct Pending(TcpStream);
+pub(crate) struct PendingResponse(TcpStream);
 
 impl Client {
     pub(crate) fn new(address: &str) -> Self {
@@ -37,7 +37,7 @@ impl Client {
         Self { token: Some(token.to_owned()), ..self }
     }
 
-    pub(crate) fn begin(&self, method: &str, path: &str, body: &str) -> io::Result<Pending> {
+    pub(crate) fn begin(&self, method: &str, path: &str, body: &str) -> io::Result<PendingResponse> {
         let mut stream = TcpStream::connect(&self.address)?;
         stream.set_read_timeout(Some(LIMIT))?;
         let token = self.token.as_ref().map(|token| format!("Authorization: Bearer {token}\r\n"));
@@ -48,7 +48,7 @@ impl Client {
             "{method} {path} HTTP/1.0\r\nHost: {host}\r\n{token}Content-Length: {length}\r\n\r\n{body}"
         );
         stream.write_all(request.as_bytes())?;
-        Ok(Pending(stream))
+        Ok(PendingResponse(stream))
     }
 
     pub(crate) fn send(&self, method: &str, path: &str, body: &str) -> io::Result<Response> {
@@ -75,13 +75,13 @@ impl Client {
     }
 
     /// Starts a blocking query with the current index. `path` must contain a query string.
-    pub(crate) fn block(&self, path: &str) -> Pending {
+    pub(crate) fn start_blocking_query(&self, path: &str) -> PendingResponse {
         let index = self.send("GET", path, "").expect("a response").index.expect("an index");
         self.begin("GET", &format!("{path}&index={index}"), "").expect("the server listens")
     }
 }
 
-impl Pending {
+impl PendingResponse {
     pub(crate) fn finish(mut self) -> io::Result<Response> {
         let mut received = Vec::new();
         self.0.read_to_end(&mut received)?;

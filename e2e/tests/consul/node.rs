@@ -59,14 +59,14 @@ impl Node {
     }
 
     /// Returns the number of blocked queries.
-    pub(crate) fn blocked(&self) -> usize {
+    pub(crate) fn blocked_queries(&self) -> usize {
         let page = self.native.get("/metrics").expect("metrics");
         let value = page.lines().find_map(|line| line.strip_prefix("rumormill_consul_blocked_queries "));
         value.expect("the metric").parse().expect("a count")
     }
 
     pub(crate) fn wait_until_blocked(&self, count: usize) {
-        until(&format!("{count} blocked queries"), || (self.blocked() == count).then_some(()));
+        until(&format!("{count} blocked queries"), || (self.blocked_queries() == count).then_some(()));
     }
 }
 

@@ -37,12 +37,12 @@ pub(crate) fn unrelated_writes_and_unchanged_heartbeats_end_no_query() {
     writer.consul.register(&json!({ "Name": "web", "Check": { "TTL": "1h", "Status": "passing" } }));
     let reader = writer.peer("quiet-reader", json!({}));
     let paths = ["kv/app?stale", "kv/app/?recurse", "health/service/web?passing", "health/state/any?stale"];
-    let queries = paths.map(|path| reader.consul.block(&format!("/v1/{path}")));
+    let queries = paths.map(|path| reader.consul.start_blocking_query(&format!("/v1/{path}")));
     reader.wait_until_blocked(queries.len());
     for number in 1..=1_000 {
         writer.consul.put("/v1/agent/check/pass/service:web", "");
         writer.consul.put(&format!("/v1/kv/apple/{number}"), "x");
     }
     until("the last write to arrive", || reader.consul.get("/v1/kv/apple/1000"));
-    assert_eq!(reader.blocked(), queries.len());
+    assert_eq!(reader.blocked_queries(), queries.len());
 }

@@ -6,6 +6,7 @@ use crate::servers::Server;
 use rumormill_testkit::Guard;
 use rumormill_testkit::testing::{free_ports, shell_command};
 use rustix::process::{Pid, Signal, kill_process_group};
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -19,12 +20,12 @@ pub(crate) struct Machine {
     pub(crate) prometheus: Client,
     pub(crate) backend: Server,
     directory: PathBuf,
-    addresses: Vec<(&'static str, String)>,
+    addresses: BTreeMap<&'static str, String>,
     shell: Guard,
 }
 
 /// Returns the recipe's code blocks: three files, the start script, and the script that writes a key.
-fn blocks() -> [&'static str; 5] {
+fn code_blocks() -> [&'static str; 5] {
     let section = MANUAL.split("\n## ").find(|section| section.starts_with("Recipe")).expect("the recipe");
     let blocks =
         section.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').expect("lines").1);
@@ -41,7 +42,7 @@ impl Machine {
         let directory = directory(name);
         let backend = Server::backend("127.0.0.1:0");
         let [consul, traefik, prometheus] = [(); 3].map(|()| free_ports(1));
-        let addresses = vec![
+        let addresses = BTreeMap::from([
             ("10.0.0.1:7700", own.to_owned()),
             ("10.0.0.2:7700", other.to_owned()),
             ("10.0.0.1:8080", backend.address.to_string()),
@@ -49,9 +50,9 @@ impl Machine {
             ("127.0.0.1:8500", consul),
             ("10.0.0.1:8000", traefik.clone()),
             ("127.0.0.1:9090", prometheus.clone()),
-        ];
+        ]);
         let [node_file, traefik_file, prometheus_file, script, _] =
-            blocks().map(|it| localize(it, &addresses));
+            code_blocks().map(|block| localize(block, &addresses));
         for (file, text) in
             [("node.yaml", node_file), ("traefik.yml", traefik_file), ("prometheus.yml", prometheus_file)]
         {
@@ -65,7 +66,7 @@ impl Machine {
 
     /// Runs the recipe's last script, and returns its output.
     pub(crate) fn write_key(&self) -> String {
-        run(shell(&localize(blocks()[4], &self.addresses)).current_dir(&self.directory))
+        run(shell(&localize(code_blocks()[4], &self.addresses)).current_dir(&self.directory))
     }
 }
 
@@ -76,7 +77,7 @@ impl Drop for Machine {
     }
 }
 
-fn localize(text: &str, addresses: &[(&str, String)]) -> String {
+fn localize(text: &str, addresses: &BTreeMap<&str, String>) -> String {
     let text = addresses.iter().fold(text.to_owned(), |text, (written, local)| text.replace(written, local));
     assert!(!text.contains("10.0.0."), "the recipe has an address that this test does not replace:\n{text}");
     text

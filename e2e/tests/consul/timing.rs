@@ -20,11 +20,11 @@ pub(crate) fn recipe_keeps_serving_when_one_of_two_machines_fails() {
     for machine in &machines {
         for backend in backends {
             until("Traefik to use both backends", || {
-                machine.traefik.get("/").filter(|it| *it == Server::body(backend))
+                machine.traefik.get("/").filter(|body| *body == Server::body(backend))
             });
         }
         until("Prometheus to find both backends", || {
-            prometheus::targets(&machine.prometheus).filter(|it| *it == targets)
+            prometheus::targets(&machine.prometheus).filter(|found| *found == targets)
         });
     }
 
@@ -65,7 +65,7 @@ pub(crate) fn change_reaches_a_client_on_another_node_within_30_ms() {
     let reader = writer.peer("latency-reader", json!({}));
     for (read, write) in [("kv/k?raw", "kv/k"), ("health/service/web?passing", "agent/service/register")] {
         let measure = |number: usize| {
-            let query = reader.consul.block(&format!("/v1/{read}"));
+            let query = reader.consul.start_blocking_query(&format!("/v1/{read}"));
             reader.wait_until_blocked(1);
             let marker = format!("change-{number}");
             let started = Instant::now();
@@ -109,14 +109,14 @@ pub(crate) fn thousand_blocked_queries_cost_little_memory_and_cpu_time() {
     // All queries differ, so that none share any state.
     let paths = (0..500)
         .flat_map(|n| [format!("/v1/health/service/service-{n}?stale"), format!("/v1/kv/app-{n}/?recurse")]);
-    let queries: Vec<_> = paths.map(|path| node.consul.block(&path)).collect();
+    let queries: Vec<_> = paths.map(|path| node.consul.start_blocking_query(&path)).collect();
     node.wait_until_blocked(queries.len());
     let percent = cpu_percent();
     let mb = memory_mb();
     println!(
         "\nno queries: {idle_mb:.1} MB, {idle_percent:.2} % of a core; 1,000 blocked: {mb:.1} MB, {percent:.2} %"
     );
-    assert_eq!(node.blocked(), queries.len());
+    assert_eq!(node.blocked_queries(), queries.len());
     assert!(mb - idle_mb < 50.0);
     assert!(percent - idle_percent < 1.0);
 }

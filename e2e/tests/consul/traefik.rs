@@ -34,7 +34,7 @@ impl Traefik {
     }
 
     /// Returns `true` if the next request reaches `backend`.
-    fn reaches(&self, backend: SocketAddr) -> bool {
+    fn routes_to(&self, backend: SocketAddr) -> bool {
         self.front.get("/") == Some(Server::body(backend))
     }
 }
@@ -48,7 +48,7 @@ fn catalog(address: &str) -> Value {
 pub(crate) fn catalog_provider_sees_every_change_of_the_port() {
     sees_every_change("traefik-catalog", |target| {
         let traefik = Traefik::start(&target.directory, catalog(&target.consul));
-        move |backend| traefik.reaches(backend)
+        move |backend| traefik.routes_to(backend)
     });
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn key_provider_sees_every_change() {
     sees_every_change("traefik-keys", |target| {
         let providers = json!({ "consul": { "endpoints": [target.consul], "token": *TOKEN } });
         let traefik = Traefik::start(&target.directory, providers);
-        move |backend| traefik.reaches(backend)
+        move |backend| traefik.routes_to(backend)
     });
 }
 
@@ -72,7 +72,9 @@ pub(crate) fn two_instances_on_one_node_get_traffic_before_and_after_a_restart()
         let traefik =
             Traefik::start(&directory(&format!("instances-{phase}")), catalog(&node.consul.address));
         for backend in &backends {
-            until(&format!("traffic {phase} the restart"), || traefik.reaches(backend.address).then_some(()));
+            until(&format!("traffic {phase} the restart"), || {
+                traefik.routes_to(backend.address).then_some(())
+            });
         }
         node.program.running.kill();
         node.respawn();

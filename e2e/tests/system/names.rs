@@ -79,7 +79,7 @@ fn join_and_check_by_name() {
     node.holds("seed", "alive");
     let service = until("the first result of the check", || {
         Some(node.request(&["service", "list"])["services"][0].take())
-            .filter(|it| it["reason"] != "not checked yet")
+            .filter(|service| service["reason"] != "not checked yet")
     });
     assert_eq!(service["health"], "up", "{service}");
 }

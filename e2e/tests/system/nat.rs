@@ -100,7 +100,7 @@ impl Node {
 
     /// Repeats a command until it succeeds and its output contains `part` exactly `count` times.
     #[track_caller]
-    fn prints(&self, arguments: &str, part: &str, count: usize) {
+    fn wait_for_output(&self, arguments: &str, part: &str, count: usize) {
         until(&format!("`{arguments}` on {} to print {part:?} {count} times", self.name), || {
             let output = shell(&format!("ip netns exec {} rumormill {arguments}", self.name))
                 .output()
@@ -111,9 +111,9 @@ impl Node {
 
     /// Writes a key on this node, and waits until `reader` has it.
     #[track_caller]
-    fn reaches(&self, reader: &Self, key: &str) {
+    fn assert_write_reaches(&self, reader: &Self, key: &str) {
         run(&format!("ip netns exec {} rumormill set {key} arrived", self.name));
-        reader.prints(&format!("get {key}"), "arrived", 1);
+        reader.wait_for_output(&format!("get {key}"), "arrived", 1);
     }
 
     fn log(&self) -> String {
@@ -137,12 +137,12 @@ pub(crate) fn recipe_connects_three_sites_through_two_hubs() {
                 &format!("192.168.{site}.2"),
             )
         });
-        second_hub.prints("members", ", hub", 3);
-        sites[0].reaches(&sites[2], "first");
+        second_hub.wait_for_output("members", ", hub", 3);
+        sites[0].assert_write_reaches(&sites[2], "first");
 
         first_hub.running.kill();
-        sites[1].reaches(&sites[0], "without-a-hub");
-        sites[2].prints("members", "down", 1);
+        sites[1].assert_write_reaches(&sites[0], "without-a-hub");
+        sites[2].wait_for_output("members", "down", 1);
         let log = second_hub.log();
         assert!(
             !log.lines().any(|line| line.contains("member=site") && line.contains("status=down")),
@@ -153,7 +153,7 @@ pub(crate) fn recipe_connects_three_sites_through_two_hubs() {
         run("ip netns exec router1 nft 'add chain nat known { type filter hook forward priority 0; }
             add rule nat known ct state new ct mark set 1
             add rule nat known ct mark 0 drop'");
-        sites[0].reaches(&sites[1], "after-a-router-restart");
+        sites[0].assert_write_reaches(&sites[1], "after-a-router-restart");
     });
 }
 
@@ -166,14 +166,14 @@ pub(crate) fn site_with_private_addresses_survives_the_loss_of_its_uplink() {
             Node::start(COMMAND, &format!("office{host}"), &router, &format!("192.168.1.{host}"))
         });
         let branch = Node::start(COMMAND, "branch", &add_router(2), "192.168.2.2");
-        office[0].prints("members", "alive", 5);
-        branch.reaches(&office[1], "first");
+        office[0].wait_for_output("members", "alive", 5);
+        branch.assert_write_reaches(&office[1], "first");
         until("the warning", || branch.log().contains("--outbound-only").then_some(()));
 
         run("ip -n internet link set to-router1 down");
-        office[0].reaches(&office[1], "offline");
+        office[0].assert_write_reaches(&office[1], "offline");
         run("ip -n internet link set to-router1 up");
-        branch.prints("get offline", "arrived", 1);
+        branch.wait_for_output("get offline", "arrived", 1);
         assert_eq!(branch.log().matches("--outbound-only").count(), 1);
     });
 }

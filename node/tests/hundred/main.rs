@@ -36,34 +36,34 @@ const WRITE_PAUSE: Duration = Duration::from_millis(20);
 const COUNTER: &str = "hits";
 
 /// Serialises the tests, because two clusters would overload the machine.
-static ALONE: Mutex<()> = Mutex::const_new(());
+static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 /// A partitionable network and its nodes.
 struct Cluster {
     faults: Faults,
     nodes: Vec<NodeHandle>,
-    started: usize,
+    started_count: usize,
 }
 
 impl Cluster {
     async fn start() -> Self {
         rlimit::raise_limit();
-        let mut cluster = Self { faults: Faults::new(), nodes: Vec::new(), started: 0 };
+        let mut cluster = Self { faults: Faults::new(), nodes: Vec::new(), started_count: 0 };
         while cluster.nodes.len() < NODES {
             cluster.add(JOIN_AT_ONCE).await;
-            all_know(&cluster.nodes, &cluster.ids()).await;
+            wait_for_members(&cluster.nodes, &cluster.ids()).await;
         }
         cluster
     }
 
     /// Starts `count` nodes that use the existing ones as seeds, without waiting for them to join.
     async fn add(&mut self, count: usize) {
-        let there = self.nodes.len();
+        let existing = self.nodes.len();
         for _ in 0..count {
-            self.started += 1;
-            let builder = Node::builder().name(format!("n{:03}", self.started)).cluster("hundred");
+            self.started_count += 1;
+            let builder = Node::builder().name(format!("n{:03}", self.started_count)).cluster("hundred");
             let mut builder = builder.listen("127.0.0.1:0").faults(self.faults.clone());
-            if let Some(seed) = self.nodes.get(self.started % there.max(1)) {
+            if let Some(seed) = self.nodes.get(self.started_count % existing.max(1)) {
                 builder = builder.join(seed.url());
             }
             self.nodes.push(builder.start().await.expect("the node starts"));
@@ -74,7 +74,7 @@ impl Cluster {
         ids(&self.nodes)
     }
 
-    async fn end(self) {
+    async fn shutdown(self) {
         for node in self.nodes {
             node.shutdown().await;
         }
@@ -94,7 +94,7 @@ async fn until(what: &str, condition: impl AsyncFn() -> bool) {
 }
 
 /// Returns the members that `node` considers alive, and the statuses of the others.
-async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
+async fn members_by_status(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
     let mut alive = Vec::new();
     let mut others = BTreeMap::new();
     for member in node.members().await.expect("the node is running") {
@@ -107,14 +107,14 @@ async fn list(node: &NodeHandle) -> (Vec<NodeId>, BTreeMap<NodeId, Status>) {
 }
 
 /// Waits until every node lists exactly the given members as alive.
-async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
+async fn wait_for_members(nodes: &[NodeHandle], alive: &[NodeId]) {
     let mut alive = alive.to_vec();
     alive.sort();
     for node in nodes {
         let end = Instant::now() + LIMIT;
         loop {
-            let (held, others) = list(node).await;
-            if held == alive {
+            let (listed, others) = members_by_status(node).await;
+            if listed == alive {
                 break;
             }
             let id = node.id();
@@ -122,7 +122,7 @@ async fn all_know(nodes: &[NodeHandle], alive: &[NodeId]) {
             assert!(
                 Instant::now() < end,
                 "{id} should list {count} alive members but lists {}; others: {others:?}",
-                held.len()
+                listed.len()
             );
             sleep(PAUSE).await;
         }
@@ -177,7 +177,7 @@ impl Load {
 }
 
 /// Asserts that every node has exactly the expected writes.
-async fn all_hold(nodes: &[NodeHandle], writes: &[(NodeId, u64)]) {
+async fn assert_all_have(nodes: &[NodeHandle], writes: &[(NodeId, u64)]) {
     all_equal(nodes).await;
     let total: u64 = writes.iter().map(|(_, count)| count).sum();
     for node in nodes {
@@ -195,13 +195,13 @@ async fn all_hold(nodes: &[NodeHandle], writes: &[(NodeId, u64)]) {
     }
 }
 
-fn counted(nodes: &[NodeHandle], counts: Vec<u64>) -> Vec<(NodeId, u64)> {
+fn counts_by_node(nodes: &[NodeHandle], counts: Vec<u64>) -> Vec<(NodeId, u64)> {
     ids(nodes).into_iter().zip(counts).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_reach_every_node_during_churn() {
-    let _alone = ALONE.lock().await;
+    let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start().await;
     let writers = cluster.nodes[..TENTH].to_vec();
     let load = Load::start(&writers);
@@ -212,12 +212,12 @@ async fn writes_reach_every_node_during_churn() {
         node.leave().await.expect("the node is running");
     }
     cluster.add(TENTH).await;
-    all_know(&cluster.nodes, &cluster.ids()).await;
+    wait_for_members(&cluster.nodes, &cluster.ids()).await;
     let counts = load.stop().await;
     assert!(counts.iter().all(|count| *count > 0), "{counts:?}");
-    all_hold(&cluster.nodes, &counted(&writers, counts)).await;
+    assert_all_have(&cluster.nodes, &counts_by_node(&writers, counts)).await;
     for node in &cluster.nodes {
-        let (alive, others) = list(node).await;
+        let (alive, others) = members_by_status(node).await;
         assert_eq!(alive.len(), NODES + TENTH);
         for id in ids(&gone) {
             // A node that joined after the leave may not know the member at all.
@@ -228,12 +228,12 @@ async fn writes_reach_every_node_during_churn() {
             );
         }
     }
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn simultaneous_failures_are_detected_without_losing_writes() {
-    let _alone = ALONE.lock().await;
+    let _alone = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start().await;
     let writers = cluster.nodes[..TENTH].to_vec();
     let load = Load::start(&writers);
@@ -243,22 +243,22 @@ async fn simultaneous_failures_are_detected_without_losing_writes() {
     for node in &dead {
         node.shutdown().await;
     }
-    all_know(&cluster.nodes, &cluster.ids()).await;
+    wait_for_members(&cluster.nodes, &cluster.ids()).await;
     let counts = load.stop().await;
-    all_hold(&cluster.nodes, &counted(&writers, counts)).await;
+    assert_all_have(&cluster.nodes, &counts_by_node(&writers, counts)).await;
     let expected: BTreeMap<NodeId, Status> = ids(&dead).into_iter().map(|id| (id, Status::Down)).collect();
     for node in &cluster.nodes {
         until(&format!("{} to mark the failed nodes as down", node.id()), async || {
-            list(node).await.1 == expected
+            members_by_status(node).await.1 == expected
         })
         .await;
     }
-    cluster.end().await;
+    cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn partitioned_halves_converge_after_healing() {
-    let _alone = ALONE.lock().await;
+    let _alone = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start().await;
     // Alternate the nodes, so that the partition crosses every branch of the tree.
     let mut left = Vec::new();
@@ -270,11 +270,11 @@ async fn partitioned_halves_converge_after_healing() {
     let load = Load::start(&writers);
     cluster.faults.cut(&ids(&left), &ids(&right));
     for half in [&left, &right] {
-        all_know(half, &ids(half)).await;
+        wait_for_members(half, &ids(half)).await;
     }
     cluster.faults.heal();
-    all_know(&cluster.nodes, &cluster.ids()).await;
+    wait_for_members(&cluster.nodes, &cluster.ids()).await;
     let counts = load.stop().await;
-    all_hold(&cluster.nodes, &counted(&writers, counts)).await;
-    cluster.end().await;
+    assert_all_have(&cluster.nodes, &counts_by_node(&writers, counts)).await;
+    cluster.shutdown().await;
 }

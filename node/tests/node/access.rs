@@ -15,9 +15,9 @@ use std::time::Duration;
 use tokio_tungstenite::tungstenite::Error;
 
 /// A description of a browser context, and the headers that the browser sends from it.
-type Visitor = (&'static str, Vec<(&'static str, String)>);
+type BrowserContext = (&'static str, Vec<(&'static str, String)>);
 
-fn visitors(node: &NodeHandle) -> Vec<Visitor> {
+fn contexts_with_origin(node: &NodeHandle) -> Vec<BrowserContext> {
     let rebound = format!("evil.example:{}", node.local_addr().port());
     vec![
         ("a cross-origin page", vec![("origin", "https://evil.example".to_owned())]),
@@ -28,7 +28,7 @@ fn visitors(node: &NodeHandle) -> Vec<Visitor> {
 }
 
 /// Returns browser contexts that send no `Origin`, because they only make GET requests.
-fn readers(node: &NodeHandle) -> Vec<Visitor> {
+fn contexts_without_origin(node: &NodeHandle) -> Vec<BrowserContext> {
     let rebound = format!("evil.example:{}", node.local_addr().port());
     let picture =
         [("sec-fetch-site", "cross-site"), ("sec-fetch-mode", "no-cors"), ("sec-fetch-dest", "image")];
@@ -38,7 +38,13 @@ fn readers(node: &NodeHandle) -> Vec<Visitor> {
     ]
 }
 
-async fn request_as(node: &NodeHandle, visitor: &Visitor, method: &str, path: &str, body: &str) -> Response {
+async fn request_as(
+    node: &NodeHandle,
+    visitor: &BrowserContext,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Response {
     let headers: Vec<_> = visitor.1.iter().map(|(name, value)| (*name, value.as_str())).collect();
     request(node, method, path, &headers, body).await
 }
@@ -74,9 +80,9 @@ async fn foreign_origin_cannot_read_or_write() {
     let tuning = node.tuning().await;
     let version = node.entry("secret").await.expect("the node is running");
     for (method, path, body) in routes(&node).await {
-        let mut visitors = visitors(&node);
+        let mut visitors = contexts_with_origin(&node);
         if method == "GET" {
-            visitors.extend(readers(&node));
+            visitors.extend(contexts_without_origin(&node));
         }
         for visitor in visitors {
             let answer = request_as(&node, &visitor, &method, &path, body).await;
@@ -113,7 +119,7 @@ async fn foreign_origin_cannot_open_websockets() {
         let headers = [("host", "nodes.example:7700")];
         let program = Client::try_connect(&node, path, protocol, &headers).await;
         program.expect("a non-browser client is admitted").next().await;
-        for (who, headers) in visitors(&node) {
+        for (who, headers) in contexts_with_origin(&node) {
             let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
             match Client::try_connect(&node, path, protocol, &headers).await {
                 Err(Error::Http(answer)) => assert_eq!(answer.status(), 403, "{who} at {path}"),

@@ -60,7 +60,7 @@ impl Site {
     }
 }
 
-pub(crate) fn allowing(network: &str) -> NodeBuilder {
+pub(crate) fn node_with_check_network(network: &str) -> NodeBuilder {
     node("a").check_network(network.parse().expect("a valid network"))
 }
 
@@ -74,7 +74,7 @@ async fn register(node: &NodeHandle, body: Value) {
 }
 
 /// Waits until the instance `web` has the given health and its reason contains `reason`.
-async fn becomes(node: &NodeHandle, health: Health, reason: &str) -> InstanceView {
+async fn wait_for_health(node: &NodeHandle, health: Health, reason: &str) -> InstanceView {
     until(&format!("web to be {health}: {reason}"), async || {
         let catalog = node.catalog().await.expect("the node is running");
         let web = catalog.instances.iter().find(|instance| instance.id == "web")?;
@@ -86,18 +86,18 @@ async fn becomes(node: &NodeHandle, health: Health, reason: &str) -> InstanceVie
 #[tokio::test]
 async fn instance_has_the_worst_result_of_its_checks() {
     let site = Site::start(200);
-    let node = allowing("client").start().await.expect("start");
+    let node = node_with_check_network("client").start().await.expect("start");
     let checks = json!([{ "http": site.url(), "interval_ms": 1_000 }, { "tcp": site.address }, { "id": "beat", "ttl_ms": 3_600_000 }]);
     let web = json!({ "name": "web", "checks": checks });
     register(&node, web.clone()).await;
-    becomes(&node, Health::Down, "no heartbeat yet").await;
+    wait_for_health(&node, Health::Down, "no heartbeat yet").await;
     assert_eq!(post(&node, "heartbeat", json!({ "check": "beat", "health": "up" })).await.status, 204);
-    becomes(&node, Health::Up, "HTTP 200").await;
+    wait_for_health(&node, Health::Up, "HTTP 200").await;
     assert_eq!(post(&node, "services", web).await.json()["services"][0]["health"], "up");
 
     for (status, health) in [(429, Health::Degraded), (302, Health::Down), (503, Health::Down)] {
         site.set_status(status);
-        let web = becomes(&node, health, &format!("HTTP {status}")).await;
+        let web = wait_for_health(&node, health, &format!("HTTP {status}")).await;
         assert!(!json!(web).to_string().contains("body"), "{web:?}");
     }
     assert!(!site.requests().concat().contains("/moved"));
@@ -105,12 +105,12 @@ async fn instance_has_the_worst_result_of_its_checks() {
     check_problem(&forged, 404, "no-such-check", "service:web:1");
 
     register(&node, json!({ "name": "web" })).await;
-    assert_eq!(becomes(&node, Health::Up, "").await.checks, []);
+    assert_eq!(wait_for_health(&node, Health::Up, "").await.checks, []);
 }
 
 #[tokio::test]
 async fn invalid_check_is_rejected() {
-    let node = allowing("client").start().await.expect("start");
+    let node = node_with_check_network("client").start().await.expect("start");
     let address = node.local_addr();
     for (check, part) in [
         (json!({}), "exactly one"),
@@ -134,13 +134,13 @@ async fn invalid_check_is_rejected() {
 #[tokio::test]
 async fn address_outside_check_networks_receives_no_connection() {
     let site = Site::start(200);
-    let node = allowing("127.0.0.2").start().await.expect("start");
+    let node = node_with_check_network("127.0.0.2").start().await.expect("start");
     let web = |host: &str| json!({ "name": "web", "checks": [{ "tcp": format!("{host}:{}", site.address.port()) }] });
     for host in ["127.0.0.1", "[::ffff:127.0.0.1]"] {
         check_problem(&post(&node, "services", web(host)).await, 400, "check-not-allowed", "check_networks");
     }
     register(&node, web("localhost")).await;
-    becomes(&node, Health::Down, "check_networks").await;
+    wait_for_health(&node, Health::Down, "check_networks").await;
     assert_eq!(site.requests().len(), 0);
 }
 
@@ -149,7 +149,8 @@ async fn word_client_does_not_apply_to_a_forwarded_request() {
     let site = Site::start(200);
     let body = json!({ "name": "web", "checks": [{ "http": site.url() }] }).to_string();
     for (network, status) in [("client", 400), ("127.0.0.0/8", 200)] {
-        let node = allowing(network).host("proxy.test").insecure().start().await.expect("start");
+        let node =
+            node_with_check_network(network).host("proxy.test").insecure().start().await.expect("start");
         for name in ["Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", "Via"] {
             let response = request(&node, "POST", "/api/v1/services", &[(name, "127.0.0.1")], &body).await;
             assert_eq!(response.status, status, "{name}: {}", response.body);
@@ -162,19 +163,19 @@ async fn word_client_does_not_apply_to_a_forwarded_request() {
 async fn saved_check_runs_only_while_the_current_setting_allows_it() {
     let site = Site::start(200);
     let directory = data_directory("checks-policy");
-    let first = allowing("client").data_dir(&directory).start().await.expect("start");
+    let first = node_with_check_network("client").data_dir(&directory).start().await.expect("start");
     let check = json!({ "http": site.url(), "interval_ms": 3_600_000, "timeout_ms": 60_000 });
     register(&first, json!({ "name": "web", "persist": true, "checks": [check] })).await;
-    becomes(&first, Health::Up, "HTTP 200").await;
+    wait_for_health(&first, Health::Up, "HTTP 200").await;
     first.shutdown().await;
 
     for (builder, health, reason, requests) in [
         (node("a"), Health::Down, "set check_networks", 1),
-        (allowing("127.0.0.2"), Health::Down, "not in the node's setting", 1),
-        (allowing("client"), Health::Up, "HTTP 200", 2),
+        (node_with_check_network("127.0.0.2"), Health::Down, "not in the node's setting", 1),
+        (node_with_check_network("client"), Health::Up, "HTTP 200", 2),
     ] {
         let node = builder.data_dir(&directory).start().await.expect("start");
-        becomes(&node, health, reason).await;
+        wait_for_health(&node, health, reason).await;
         assert_eq!(site.requests().len(), requests);
         node.shutdown().await;
     }
@@ -196,9 +197,9 @@ async fn hanging_checks_delay_neither_gossip_nor_other_checks() {
     let site = Site::start(200);
     register(&nodes[0], json!({ "name": "web", "checks": [{ "http": site.url(), "interval_ms": 1_000 }] }))
         .await;
-    becomes(&nodes[1], Health::Up, "HTTP 200").await;
+    wait_for_health(&nodes[1], Health::Up, "HTTP 200").await;
     site.set_status(500);
-    becomes(&nodes[1], Health::Down, "HTTP 500").await;
+    wait_for_health(&nodes[1], Health::Down, "HTTP 500").await;
     nodes[0].set("key", 1).await.expect("set");
     all_read(&nodes, "key", &json!(1)).await;
     assert!(silent.accept().now_or_never().is_none(), "runs of one check do not overlap");

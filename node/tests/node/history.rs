@@ -38,13 +38,14 @@ async fn versions(node: &NodeHandle, key: &str) -> Vec<(String, VersionState)> {
     let versions = node.history(key, 100).await.expect("the node is running").versions;
     versions
         .into_iter()
-        .map(|it| (it.value.map_or("deleted".into(), |it| it.0.get().into()), it.state))
+        .map(|version| (version.value.map_or("deleted".into(), |value| value.0.get().into()), version.state))
         .collect()
 }
 
 async fn rollback_to_now(node: &NodeHandle, prefix: &str) -> PrefixRollback {
     let mut request = PrefixRollback::default();
-    (request.prefix, request.to_us) = (prefix.into(), node.status().await.expect("status").at_us);
+    request.prefix = prefix.into();
+    request.to_us = node.status().await.expect("status").at_us;
     request
 }
 
@@ -185,7 +186,11 @@ async fn recent_changes_are_paged_from_newest_to_oldest() {
         let page = format!("/api/v1/history/changes?prefix=app/&limit=3{before}");
         let page = request(&node, "GET", &page, &[], "").await.json();
         let changes = page["changes"].as_array().expect("a list").iter();
-        listed.extend(changes.map(|it| json!([it["key"], it["value"], it["created"], it["state"]])));
+        listed.extend(
+            changes.map(|version| {
+                json!([version["key"], version["value"], version["created"], version["state"]])
+            }),
+        );
         path = page["next_before_us"].as_u64().map(|at_us| format!("&before_us={at_us}"));
     }
     let expected = json!([

@@ -18,7 +18,10 @@ async fn post(node: &NodeHandle, body: Value) -> crate::support::Response {
 }
 
 async fn selected_ports(node: &NodeHandle) -> Vec<u16> {
-    select("shop", &node.catalog().await.expect("running")).iter().filter_map(|it| it.port).collect()
+    select("shop", &node.catalog().await.expect("running"))
+        .iter()
+        .filter_map(|instance| instance.port)
+        .collect()
 }
 
 #[tokio::test]
@@ -137,8 +140,8 @@ async fn persistent_instances_are_restored_before_the_first_call() {
     first.shutdown().await;
 
     let second = start().await;
-    (saved.maintenance, saved.service) =
-        (Some("upgrade".into()), saved.service.with_health(Health::Degraded, "cold"));
+    saved.maintenance = Some("upgrade".into());
+    saved.service = saved.service.with_health(Health::Degraded, "cold");
     assert_eq!(second.local_instances().await, Ok(vec![saved.clone()]));
     assert_eq!(second.local_instance_by_check("ttl").await, Ok(Some(saved)));
     assert_eq!(second.keys("").await, Ok(Vec::new()));
@@ -174,7 +177,7 @@ fn persist_flag_keeps_an_instance_after_a_kill() {
     let start = || Process::start("killed", &listen, &["--data-dir", &directory, "--join", &peer.url]);
     let ids = |node: &Process| -> Vec<Value> {
         let list = node.request(&["service", "list"]);
-        list["services"].as_array().expect("a list").iter().map(|it| it["id"].clone()).collect()
+        list["services"].as_array().expect("a list").iter().map(|instance| instance["id"].clone()).collect()
     };
     let mut node = start();
     node.request(&["service", "add", "shop", "--id", "removed", "--persist"]);
@@ -243,7 +246,7 @@ async fn api_returns_labels_in_order_and_remains_readable_by_released_clients() 
     let catalog = node.catalog().await.expect("running");
     let released: ClusterView = serde_json::from_value(json!(*catalog)).expect("the released format");
     let read: Catalog = serde_json::from_value(json!(released)).expect("a response of a released node");
-    assert_eq!(Vec::from_iter(read.instances.iter().map(|it| it.id.as_str())), ["shop", "shop"]);
+    assert_eq!(Vec::from_iter(read.instances.iter().map(|instance| instance.id.as_str())), ["shop", "shop"]);
 
     let mut observer = Client::connect(&node, "/observe", OBSERVE_SUBPROTOCOL).await;
     let command = rumormill_api::Command::Query { at: node.id().clone(), query: PeerQuery::Services };

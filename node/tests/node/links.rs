@@ -31,7 +31,7 @@ fn hello() -> Hello {
     }
 }
 
-fn greeting() -> Message {
+fn handshake_message() -> Message {
     Message::Binary(encode_hello(&hello(), Codec::Postcard))
 }
 
@@ -50,7 +50,7 @@ async fn check(messages: Vec<Message>, code: u16, label: &str, reason: &str) {
     assert_eq!(metric(&node, &name).await, 1);
     node.set("still", "here").await.expect("the node is still running");
     let mut next = Client::gossip(&node, Codec::Postcard).await;
-    next.send(greeting()).await;
+    next.send(handshake_message()).await;
     assert!(matches!(next.next().await, Message::Binary(_)), "a new link still gets a handshake");
 }
 
@@ -102,7 +102,8 @@ async fn implausible_incarnation_closes_link() {
 
 #[tokio::test]
 async fn garbage_after_handshake_closes_link() {
-    check(vec![greeting(), Message::binary(vec![7, 99, 99])], 4400, "malformed", "in a message").await;
+    check(vec![handshake_message(), Message::binary(vec![7, 99, 99])], 4400, "malformed", "in a message")
+        .await;
 }
 
 #[tokio::test]
@@ -110,13 +111,13 @@ async fn truncated_frame_closes_link() {
     let report = WireMessage::<(), ()>::Report(Report { tokens: Some(1), ..Report::default() });
     let whole = encode(&Frame { number: 1, message: report }, Codec::Postcard);
     let cut = Message::Binary(whole.slice(..whole.len() - 3));
-    check(vec![greeting(), cut], 4400, "malformed", "in a message").await;
+    check(vec![handshake_message(), cut], 4400, "malformed", "in a message").await;
 }
 
 #[tokio::test]
 async fn frame_just_over_limit_closes_link() {
     let frame = Message::binary(vec![0; FRAME_BYTES_MAX + 1]);
-    check(vec![greeting(), frame], 4413, "too-large", "8388608").await;
+    check(vec![handshake_message(), frame], 4413, "too-large", "8388608").await;
 }
 
 #[tokio::test]
@@ -124,7 +125,7 @@ async fn frame_far_over_limit_closes_link() {
     let frame = Message::binary(vec![0; 8 * FRAME_BYTES_MAX]);
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
-    client.send(greeting()).await;
+    client.send(handshake_message()).await;
     // The node stops reading, so the send may never complete.
     let (mut sink, mut stream) = client.0.split();
     let writing = tokio::spawn(async move { futures_util::SinkExt::send(&mut sink, frame).await });
@@ -201,7 +202,7 @@ async fn idle_links_do_not_block_joining_nodes() {
 async fn dropped_connection_counts_as_broken_link() {
     let node = start().await;
     let mut client = Client::gossip(&node, Codec::Postcard).await;
-    client.send(greeting()).await;
+    client.send(handshake_message()).await;
     client.next().await;
     drop(client);
     until("the node to notice", async || {

@@ -14,7 +14,7 @@ const ALERTS: &str = include_str!("../../../deploy/prometheus/alerts.yml");
 const DASHBOARD: &str = include_str!("../../../deploy/grafana/rumormill.json");
 
 /// Returns the metric names that occur in a text.
-fn named(text: &str) -> BTreeSet<&str> {
+fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
     words.filter(|word| word.starts_with("rumormill_") || word.starts_with("process_")).collect()
 }
@@ -31,7 +31,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
         .filter_map(|line| line.split(['{', ' ']).next())
         .collect();
     for (place, text) in [("alerts", ALERTS), ("dashboard", DASHBOARD)] {
-        let named = named(text);
+        let named = metric_names(text);
         assert!(named.len() > 5, "{place} names {named:?}");
         let unknown: Vec<_> = named.difference(&exported).collect();
         assert!(unknown.is_empty(), "{place}: unknown metrics {unknown:?}");

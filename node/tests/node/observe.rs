@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 struct Observer(Client, VecDeque<TraceRecord>);
 
 impl Observer {
-    async fn of(node: &NodeHandle) -> Self {
+    async fn connect(node: &NodeHandle) -> Self {
         // Send the same origin as the node's own dashboard.
         let headers = [("origin", node.url())];
         let headers = headers.each_ref().map(|(name, value)| (*name, value.as_str()));
@@ -43,10 +43,10 @@ impl Observer {
     async fn request(&mut self, id: u64, command: Command) -> Reply {
         let request = serde_json::to_string(&Request { id, command }).expect("encodes");
         self.0.text(&request).await;
-        self.answer(id).await
+        self.reply_to(id).await
     }
 
-    async fn answer(&mut self, wanted: u64) -> Reply {
+    async fn reply_to(&mut self, wanted: u64) -> Reply {
         self.find(|notice| match notice {
             ServerMessage::Answer { id, reply } if id == wanted => Some(reply),
             _ => None,
@@ -78,7 +78,7 @@ async fn observer_gets_snapshot_then_updates() {
     let nodes = cluster(3, |builder| builder).await;
     nodes[0].set("first", 1).await.expect("set");
     all_read(&nodes, "first", &json!(1)).await;
-    let mut observer = Observer::of(&nodes[1]).await;
+    let mut observer = Observer::connect(&nodes[1]).await;
     let ServerMessage::Snapshot { status, members, entries, .. } = observer.next().await else {
         panic!("the snapshot comes first");
     };
@@ -124,7 +124,7 @@ async fn observer_gets_snapshot_then_updates() {
 #[tokio::test]
 async fn observer_queries_and_configures_other_members() {
     let nodes = cluster(3, |builder| builder.zone_tag("region")).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let here = nodes[0].id().clone();
     let there = nodes[2].id().clone();
     nodes[2].publish(rumormill_core::Service::new("web")).await.expect("valid");
@@ -209,32 +209,32 @@ async fn observer_queries_and_configures_other_members() {
 #[tokio::test]
 async fn observer_sets_value_with_ttl() {
     let nodes = cluster(1, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     observer.0.text(r#"{"id":1,"command":{"set":{"key":"k","value":1}},"ttl_ms":60000}"#).await;
-    assert!(matches!(observer.answer(1).await, Reply::Done(entry) if entry.expires_us.is_some()));
+    assert!(matches!(observer.reply_to(1).await, Reply::Done(entry) if entry.expires_us.is_some()));
     observer.0.text(r#"{"id":2,"command":{"delete":{"key":"k"}},"ttl_ms":60000}"#).await;
-    assert!(matches!(observer.answer(2).await, Reply::Refused(why) if why.contains("only `set`")));
+    assert!(matches!(observer.reply_to(2).await, Reply::Refused(why) if why.contains("only `set`")));
 }
 
 #[tokio::test]
 async fn write_after_its_deadline_is_rejected() {
     let nodes = cluster(1, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let set = |id: u64, deadline_us: u64| {
         json!({ "id": id, "command": { "set": { "key": "k", "value": id } }, "deadline_us": deadline_us })
             .to_string()
     };
     observer.0.text(&set(1, u64::MAX)).await;
-    assert!(matches!(observer.answer(1).await, Reply::Done(_)));
+    assert!(matches!(observer.reply_to(1).await, Reply::Done(_)));
     observer.0.text(&set(2, 1)).await;
-    assert!(matches!(observer.answer(2).await, Reply::Refused(why) if why.contains("deadline")));
+    assert!(matches!(observer.reply_to(2).await, Reply::Refused(why) if why.contains("deadline")));
     all_read(&nodes, "k", &json!(1)).await;
 }
 
 #[tokio::test]
 async fn observer_commands_return_results() {
     let nodes = cluster(2, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let set = Command::Set { key: "k".to_owned(), value: json!({ "a": [1, 2] }) };
     match observer.request(1, set).await {
         Reply::Done(entry) => assert_eq!(entry.value, json!({ "a": [1, 2] })),
@@ -270,7 +270,7 @@ async fn observer_commands_return_results() {
         }
     }
     observer.0.text(r#"{"id": 6, "command": "dance"}"#).await;
-    assert!(matches!(observer.answer(6).await, Reply::Refused(why) if why.contains("dance")));
+    assert!(matches!(observer.reply_to(6).await, Reply::Refused(why) if why.contains("dance")));
     observer.0.text("not even JSON").await;
     let (code, why) = observer.0.closed().await;
     assert_eq!(code, 4400, "{why}");
@@ -280,7 +280,7 @@ async fn observer_commands_return_results() {
 #[tokio::test]
 async fn the_trace_follows_a_change_through_the_node() {
     let nodes = cluster(2, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     nodes[0].set("traced", 1).await.expect("set");
     let wrote = observer.trace_where(|record| matches!(&record.event, TraceEvent::Wrote { .. })).await;
     assert_eq!(wrote.node.as_ref(), Some(nodes[0].id()));
@@ -300,7 +300,7 @@ async fn the_trace_follows_a_change_through_the_node() {
 #[tokio::test]
 async fn idle_node_sends_heartbeats() {
     let node = node("quiet").start().await.expect("start");
-    let mut observer = Observer::of(&node).await;
+    let mut observer = Observer::connect(&node).await;
     let mut last = 0;
     for _ in 0..3 {
         let at = observer
@@ -317,7 +317,7 @@ async fn idle_node_sends_heartbeats() {
 #[tokio::test]
 async fn slow_observer_gets_count_of_dropped_trace_records() {
     let node = node("busy").start().await.expect("start");
-    let mut observer = Observer::of(&node).await;
+    let mut observer = Observer::connect(&node).await;
     observer.next().await;
     // Fill the socket buffers with large values, then overflow the observer's queue.
     for count in 0..300 {
@@ -349,7 +349,7 @@ async fn slow_observer_gets_count_of_dropped_trace_records() {
 #[tokio::test]
 async fn observer_is_notified_of_shutdown() {
     let node = node("ending").start().await.expect("start");
-    let mut observer = Observer::of(&node).await;
+    let mut observer = Observer::connect(&node).await;
     observer.next().await;
     let stop = tokio::spawn(async move { node.shutdown().await });
     let reason = observer
@@ -366,7 +366,7 @@ async fn observer_is_notified_of_shutdown() {
 #[tokio::test]
 async fn tracing_ends_with_the_last_observer() {
     let nodes = cluster(2, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     observer.trace_where(|record| matches!(&record.event, TraceEvent::Node(Event::Sent { .. }))).await;
     observer.0.send(Message::Close(None)).await;
     drop(observer);
@@ -387,7 +387,7 @@ async fn tracing_ends_with_the_last_observer() {
 #[tokio::test]
 async fn past_query_returns_members_and_full_trace() {
     let nodes = cluster(3, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let here = nodes[0].id().clone();
     let there = nodes[2].id().clone();
     let past = async |observer: &mut Observer, id, at: &NodeId| -> PastView {
@@ -409,7 +409,7 @@ async fn past_query_returns_members_and_full_trace() {
     for (id, at) in [(2, &here), (3, &there)] {
         let past = past(&mut observer, id, at).await;
         assert_eq!(past.members.len(), 3);
-        assert!(past.members.iter().any(|member| member.is_self && member.id == *at));
+        assert!(past.members.iter().filter(|member| member.is_self).any(|member| member.id == *at));
         assert!(
             past.records.iter().all(|record| record.node.as_ref() == Some(at)),
             "the records belong to the queried node"
@@ -472,7 +472,7 @@ async fn facts_distinguish_writes_deletes_and_expiries() {
     until("the write to arrive", async || has("short").await.then_some(())).await;
     until("the value to expire", async || (!has("short").await).then_some(())).await;
 
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let mut changes = Vec::new();
     let mut applied = Vec::new();
     for fact in facts_at(&mut observer, &nodes[1]).await {
@@ -508,7 +508,7 @@ async fn repair_reports_superseded_writes_as_one_applied_range() {
         first.set("key", value).await.expect("set");
     }
     late.join(&first.url()).await.expect("the address is valid");
-    let mut observer = Observer::of(&late).await;
+    let mut observer = Observer::connect(&late).await;
     let ranges = timeout(LIMIT, async {
         loop {
             let ranges = facts_at(&mut observer, &late).await.into_iter().filter_map(|fact| match fact {
@@ -529,7 +529,7 @@ async fn arrival_request_finds_a_write_by_its_identity() {
     let nodes = cluster(2, |builder| builder).await;
     nodes[0].set("color", "red").await.expect("set");
     all_read(&nodes, "color", &json!("red")).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     let facts = facts_at(&mut observer, &nodes[0]).await;
     let Some(Fact::Changed { write: Some((writer, 1)), .. }) = facts.first() else { panic!("{facts:?}") };
     for (member, sequence, expected) in
@@ -537,7 +537,7 @@ async fn arrival_request_finds_a_write_by_its_identity() {
     {
         let request = ArrivalRequest::new(2, nodes[member].id().clone(), writer.clone(), sequence);
         observer.0.text(&serde_json::to_string(&request).expect("encodes")).await;
-        let Reply::Shown(arrival) = observer.answer(2).await else { panic!("the request is rejected") };
+        let Reply::Shown(arrival) = observer.reply_to(2).await else { panic!("the request is rejected") };
         let arrival: ArrivalView = serde_json::from_value(arrival).expect("an arrival");
         assert_eq!((arrival.at_us.is_some(), arrival.from), expected, "{member}, {sequence}");
     }
@@ -546,7 +546,7 @@ async fn arrival_request_finds_a_write_by_its_identity() {
 #[tokio::test]
 async fn observer_receives_facts_in_trace_messages() {
     let nodes = cluster(1, |builder| builder).await;
-    let mut observer = Observer::of(&nodes[0]).await;
+    let mut observer = Observer::connect(&nodes[0]).await;
     observer.next().await;
     nodes[0].set("color", "red").await.expect("set");
     let message =

@@ -10,7 +10,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// Opens connections with one token until the node responds with `refusal`, and checks that another token is served.
 /// Returns the number of connections that the first token got.
-async fn exhaust(path: &str, refusal: u16) -> usize {
+async fn exhaust_connections(path: &str, refusal: u16) -> usize {
     rlimit::raise_limit();
     let server = Server::start().await;
     let greedy = server.keys.token(CLUSTER, Role::Read, HOUR);
@@ -32,17 +32,17 @@ async fn exhaust(path: &str, refusal: u16) -> usize {
 
 #[tokio::test]
 async fn connections_are_reserved_for_other_tokens() {
-    assert_eq!(exhaust("/api/v1/members", 503).await, 768);
+    assert_eq!(exhaust_connections("/api/v1/members", 503).await, 768);
 }
 
 #[tokio::test]
 async fn watches_are_reserved_for_other_tokens() {
-    assert_eq!(exhaust("/api/v1/watch", 503).await, 384);
+    assert_eq!(exhaust_connections("/api/v1/watch", 503).await, 384);
 }
 
 #[tokio::test]
 async fn consul_connections_are_reserved_for_other_tokens() {
-    let count = exhaust("/v1/status/leader", 429).await;
+    let count = exhaust_connections("/v1/status/leader", 429).await;
     let files_max = rlimit::raise_limit().unwrap_or(u64::MAX);
     assert_eq!(count as u64, 2_560.min(files_max / 4));
 }

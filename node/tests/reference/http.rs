@@ -90,7 +90,7 @@ fn definition(schema: &Value) -> String {
         let is_required = items(&schema["required"]).any(|required| required == name);
         // An optional reference carries its description on the alternative that is not null.
         let description =
-            [field].into_iter().chain(items(&field["oneOf"])).find_map(|it| it.get("description"));
+            [field].into_iter().chain(items(&field["oneOf"])).find_map(|schema| schema.get("description"));
         [
             format!("`{name}`"),
             type_name(field),

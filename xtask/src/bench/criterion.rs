@@ -21,7 +21,7 @@ pub(super) fn run(project: &Project, quick: bool) -> Result<Table> {
         } else {
             command.args(["--warm-up-time", "1", "--measurement-time", "3"]);
         }
-        process::open(&mut command)?;
+        process::run(&mut command)?;
     }
     let mut table = Table::new();
     for file in finish::all_files(&directory)? {

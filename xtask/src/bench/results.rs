@@ -20,7 +20,7 @@ pub(super) struct Measurement {
 
 impl Measurement {
     pub(super) fn taken_now(version: String, table: Table) -> Result<Self> {
-        let date = process::answer("date", &["-u", "+%F"]).context("failed to run `date`")?;
+        let date = process::stdout_of("date", &["-u", "+%F"]).context("failed to run `date`")?;
         Ok(Self { date, version, machine: describe_machine()?, table })
     }
 }

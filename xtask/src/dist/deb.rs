@@ -4,7 +4,7 @@
 use super::{Release, VERSION, archive::gzip, last_commit, notices, read};
 use crate::{demo, process, progress::Progress, project::Project, tools};
 use anyhow::{Context, Result};
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 /// The `Maintainer` field. The project has no e-mail address.
 const MAINTAINER: &str = "Rumormill contributors";
@@ -13,7 +13,7 @@ const MAINTAINER: &str = "Rumormill contributors";
 pub(super) struct Packager {
     cargo_deb: PathBuf,
     /// The generated files that are the same for all architectures, by their paths in the staging directory.
-    files: Vec<(String, Vec<u8>)>,
+    files: BTreeMap<String, Vec<u8>>,
 }
 
 impl Packager {
@@ -23,15 +23,15 @@ impl Packager {
         let cargo_deb = tools::cargo_deb(project, progress)?;
         demo::compile_node(project, progress)?;
         let rumormill = |arguments: &[&str]| {
-            let output = process::answer(demo::node_program(project), arguments);
+            let output = process::stdout_of(demo::node_program(project), arguments);
             output.map(|text| text + "\n").with_context(|| format!("failed to run rumormill {arguments:?}"))
         };
         let source = |path| read(&project.root().join(path));
         let unit =
             source("deploy/rumormill.service")?.replace("/usr/local/bin/rumormill", "/usr/bin/rumormill");
-        let mut files = vec![("rumormill.service".to_owned(), unit.into_bytes())];
+        let mut files = BTreeMap::from([("rumormill.service".to_owned(), unit.into_bytes())]);
         for shell in ["bash", "zsh", "fish"] {
-            files.push((format!("completions.{shell}"), rumormill(&["completions", shell])?.into_bytes()));
+            files.insert(format!("completions.{shell}"), rumormill(&["completions", shell])?.into_bytes());
         }
         let mut compressed = vec![
             ("doc/changelog".to_owned(), changelog(&debian_version(VERSION), &last_commit(project, "%cD")?)),
@@ -41,7 +41,7 @@ impl Packager {
         let pages = manual_pages(&["rumormill"], &|command| rumormill(&[&["man"], command].concat()))?;
         compressed.extend(pages.into_iter().map(|(name, page)| (format!("man/{name}.1"), page)));
         for (path, text) in compressed {
-            files.push((format!("{path}.gz"), gzip(text.as_bytes())?));
+            files.insert(format!("{path}.gz"), gzip(text.as_bytes())?);
         }
         Ok(Self { cargo_deb, files })
     }
@@ -60,8 +60,9 @@ impl Packager {
         if staging.exists() {
             fs::remove_dir_all(&staging)?;
         }
-        let notices = (format!("doc/{}.gz", notices::FILE), gzip(notices.as_bytes())?);
-        for (path, content) in self.files.iter().chain([&notices]) {
+        let notices_path = format!("doc/{}.gz", notices::FILE);
+        let notices = gzip(notices.as_bytes())?;
+        for (path, content) in self.files.iter().chain([(&notices_path, &notices)]) {
             let path = staging.join(path);
             fs::create_dir_all(path.parent().expect("the path has a parent"))?;
             fs::write(path, content)?;
@@ -73,7 +74,8 @@ impl Packager {
         command.args(["--maintainer", MAINTAINER, "--deb-version", &debian_version(VERSION)]);
         // The file name has the Cargo version, because GitHub renames release assets that contain `~`.
         command.arg("--output").arg(release.out.join(format!("rumormill_{VERSION}_{architecture}.deb")));
-        progress.run(architecture, "building the Debian package", |step| process::quiet(step, &mut command))
+        progress
+            .run(architecture, "building the Debian package", |step| process::run_quietly(step, &mut command))
     }
 }
 

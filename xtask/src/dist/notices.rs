@@ -35,7 +35,7 @@ pub(super) fn of_dashboard(project: &Project) -> Result<String> {
 
 /// Returns the notices for a binary that uses the host's C library.
 pub(super) fn of_host_binary(project: &Project) -> Result<String> {
-    let host = process::answer("rustc", &["--print", "host-tuple"]).context("failed to run rustc")?;
+    let host = process::stdout_of("rustc", &["--print", "host-tuple"]).context("failed to run rustc")?;
     Ok(collect(project, &[("rumormill-node", &host), DASHBOARD])?.render())
 }
 
@@ -51,7 +51,7 @@ pub(super) fn of_static_binary(project: &Project, target: &str, zig: &Path) -> R
 /// Collects the notices of the standard library and of the crates that `roots` link. A root is a package and
 /// its target.
 fn collect(project: &Project, roots: &[(&str, &str)]) -> Result<Notices> {
-    let sysroot = process::answer("rustc", &["--print", "sysroot"]).context("failed to run rustc")?;
+    let sysroot = process::stdout_of("rustc", &["--print", "sysroot"]).context("failed to run rustc")?;
     let rust_document = |name: &str| {
         read(&Path::new(&sysroot).join("share/doc/rust").join(name))
             .context("the Rust toolchain has no licence files; install it with rustup")
@@ -174,13 +174,13 @@ struct Notices {
 
 impl Notices {
     fn add(&mut self, component: &str, texts: &[String]) {
-        let numbers: BTreeSet<usize> = texts.iter().map(|text| self.number(text)).collect();
+        let numbers: BTreeSet<usize> = texts.iter().map(|text| self.intern_text(text)).collect();
         let references: Vec<String> = numbers.iter().map(|number| format!("[{number}]")).collect();
         self.components.push(format!("{component}: {}\n", references.join(" ")));
     }
 
     /// Returns the number of `text`, and stores the text if it is new. Differences in whitespace are ignored.
-    fn number(&mut self, text: &str) -> usize {
+    fn intern_text(&mut self, text: &str) -> usize {
         let known = self.texts.iter().position(|known| known.split_whitespace().eq(text.split_whitespace()));
         1 + known.unwrap_or_else(|| {
             self.texts.push(text.replace("\r\n", "\n").trim_start_matches('\n').trim_end().to_owned());
@@ -195,7 +195,7 @@ impl Notices {
         for part in html.split('<') {
             let (tag, content) = part.split_once('>').unwrap_or(("", part));
             let content = decode_entities(content);
-            text += &if tag == "pre" { format!("See [{}].", self.number(&content)) } else { content };
+            text += &if tag == "pre" { format!("See [{}].", self.intern_text(&content)) } else { content };
         }
         text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
     }

@@ -18,7 +18,7 @@ pub(super) fn install(progress: &Progress, path: &OsStr, packages: &[&str]) -> R
         let run = |arguments: &[&str]| {
             let mut command = Command::new(&apt);
             command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
-            process::quiet(step, &mut command)
+            process::run_quietly(step, &mut command)
         };
         run(&["update"])?;
         let install = ["install", "--yes", "--no-install-recommends"];
@@ -32,5 +32,5 @@ fn is_debian() -> bool {
 }
 
 fn is_root() -> bool {
-    process::answer("id", &["-u"]).is_some_and(|user| user == "0")
+    process::stdout_of("id", &["-u"]).is_some_and(|user| user == "0")
 }

@@ -25,13 +25,13 @@ pub(super) struct Archive {
 pub(super) struct Limits {
     pub(super) connect: u32,
     /// Maximum time for which the transfer rate may stay below [`SLOW`].
-    pub(super) slow: u32,
+    pub(super) slow_transfer_s: u32,
     pub(super) total: u32,
 }
 
 /// A reachable server normally responds within a second. The total stays below the time needed to build Trunk
 /// from source.
-const LIMITS: Limits = Limits { connect: 5, slow: 8, total: 120 };
+const LIMITS: Limits = Limits { connect: 5, slow_transfer_s: 8, total: 120 };
 
 /// Minimum transfer rate in bytes per second. Below this, downloading 10 MB takes longer than building the
 /// tool.
@@ -79,12 +79,12 @@ impl Archive {
     }
 
     fn download(&self, file: &Path) -> Result<()> {
-        let Limits { connect, slow, total } = self.limits;
+        let Limits { connect, slow_transfer_s, total } = self.limits;
         let mut command = Command::new("curl");
         command.args(["--fail", "--location", "--silent", "--show-error"]);
         for (limit, value) in [
             ("--connect-timeout", connect),
-            ("--speed-time", slow),
+            ("--speed-time", slow_transfer_s),
             ("--speed-limit", SLOW),
             ("--max-time", total),
         ] {

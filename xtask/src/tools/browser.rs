@@ -25,7 +25,7 @@ const PROGRAMS: [&str; 4] = ["chromium", "google-chrome", "google-chrome-stable"
 pub(super) const FIREFOX: &str = "firefox-esr";
 
 /// Returns the Debian packages that provide the missing programs.
-pub(super) fn missing(path: &OsStr) -> Vec<&'static str> {
+pub(super) fn missing_packages(path: &OsStr) -> Vec<&'static str> {
     let mut packages = Vec::new();
     if driver(path).is_none() {
         packages.push("chromium-driver");

@@ -43,7 +43,7 @@ pub(super) fn ensure(
             let mut command = Command::new(micromamba);
             command.args(["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix"]);
             command.arg(prefix(project, program)).arg(format!("{program}={version}"));
-            process::quiet(step, &mut command)
+            process::run_quietly(step, &mut command)
                 .with_context(|| format!("failed to install {program} {version}; put it on PATH instead"))
         })?;
         ensure!(!is_missing(program), "the package {program} {version} contains no program of that name");

@@ -8,7 +8,7 @@ use std::path::Path;
 const CONFIGURATION: &str = include_str!("../../../e2e/fonts.conf");
 
 /// Returns the Debian packages to install if a font is missing.
-pub(super) fn missing() -> &'static [&'static str] {
+pub(super) fn missing_packages() -> &'static [&'static str] {
     // Since Debian 13, the monospace fonts are in a separate package, which this package installs
     // as a dependency.
     if missing_files().is_empty() { &[] } else { &["fonts-dejavu-core"] }
@@ -30,13 +30,15 @@ fn missing_files() -> Vec<&'static str> {
     if !cfg!(target_os = "linux") {
         return Vec::new();
     }
-    let directories = between("<dir>", "</dir>").map(Path::new);
+    let directories = config_parts_between("<dir>", "</dir>").map(Path::new);
     let installed: Vec<_> = directories.filter_map(|path| finish::all_files(path).ok()).flatten().collect();
-    between("<glob>*/", "</glob>").filter(|name| !installed.iter().any(|path| path.ends_with(name))).collect()
+    config_parts_between("<glob>*/", "</glob>")
+        .filter(|name| !installed.iter().any(|path| path.ends_with(name)))
+        .collect()
 }
 
 /// Returns each part of the configuration that is enclosed by `start` and `end`.
-fn between(start: &'static str, end: &'static str) -> impl Iterator<Item = &'static str> {
+fn config_parts_between(start: &'static str, end: &'static str) -> impl Iterator<Item = &'static str> {
     CONFIGURATION.split(start).skip(1).filter_map(move |rest| Some(rest.split_once(end)?.0))
 }
 
@@ -46,7 +48,7 @@ mod tests {
 
     #[test]
     fn directories_and_fonts_are_read_from_the_configuration() {
-        assert_eq!(between("<dir>", "</dir>").next(), Some("/usr/share/fonts"));
-        assert_eq!(between("<glob>*/", "</glob>").next(), Some("DejaVuSans.ttf"));
+        assert_eq!(config_parts_between("<dir>", "</dir>").next(), Some("/usr/share/fonts"));
+        assert_eq!(config_parts_between("<glob>*/", "</glob>").next(), Some("DejaVuSans.ttf"));
     }
 }

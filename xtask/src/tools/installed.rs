@@ -103,7 +103,7 @@ fn cargo_plugin(
     let program = &format!("cargo-{name}");
     let root = project.tools();
     let installed = root.join("bin").join(format!("{program}{}", env::consts::EXE_SUFFIX));
-    if process::answer(&installed, &[name, "--version"]) != Some(format!("{program} {version}")) {
+    if process::stdout_of(&installed, &[name, "--version"]) != Some(format!("{program} {version}")) {
         let package = &[&[program, "--version", version, "--locked"], options].concat();
         let tool = Tool { program, version, package, root: &root };
         let about = "building it from source, a few minutes";
@@ -125,7 +125,7 @@ impl Tool<'_> {
             let server = env::var(MIRROR).unwrap_or_else(|_| "https://github.com".to_owned());
             let folder = project.tools().join(format!("archive-{}", self.program));
             let fetched = Archive::find(self.program, self.version, &server)
-                .and_then(|archive| self.take(&archive, &folder));
+                .and_then(|archive| self.install_from_archive(&archive, &folder));
             // A failed cleanup only wastes disk space.
             let _ = fs::remove_dir_all(&folder);
             let Err(why) = fetched else { return Ok(()) };
@@ -135,11 +135,11 @@ impl Tool<'_> {
     }
 
     /// Installs the program from an archive, which is downloaded to `folder`.
-    fn take(&self, archive: &Archive, folder: &Path) -> Result<()> {
+    fn install_from_archive(&self, archive: &Archive, folder: &Path) -> Result<()> {
         fs::create_dir_all(folder)?;
         let program = archive.fetch(self.program, folder)?;
         let expected = format!("{} {}", self.program, self.version);
-        let said = process::answer(&program, &["--version"]);
+        let said = process::stdout_of(&program, &["--version"]);
         ensure!(said == Some(expected), "the program in the archive does not run or has the wrong version");
         let bin = self.root.join("bin");
         fs::create_dir_all(&bin)?;
@@ -160,7 +160,7 @@ impl Tool<'_> {
         command.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_PROFILE_DEV_STRIP", "true");
         // The project's flags would only slow down this build.
         command.env_remove("RUSTFLAGS");
-        process::quiet_cargo(step, &mut command)?;
+        process::run_cargo_quietly(step, &mut command)?;
         // The build directory takes about a gigabyte and is not used again. A failed cleanup only wastes disk
         // space.
         let _ = fs::remove_dir_all(&build);
@@ -169,7 +169,7 @@ impl Tool<'_> {
 }
 
 fn version(path: &OsStr, name: &str) -> Option<String> {
-    process::answer(process::find(name, Some(path))?, &["--version"])
+    process::stdout_of(process::find(name, Some(path))?, &["--version"])
 }
 
 /// Returns the locked version of the wasm-bindgen crate. The command-line tool must have exactly that

@@ -21,6 +21,7 @@ use crate::{process, progress::Progress, project::Project};
 use anyhow::{Context, Result};
 use python::{MATURIN, PY_CONSUL, PYTHON_CONSUL2, WASMTIME};
 use std::{
+    collections::BTreeMap,
     env,
     ffi::{OsStr, OsString},
     path::PathBuf,
@@ -71,24 +72,24 @@ pub(crate) struct Tools {
     pub(crate) wasmtime: Option<PathBuf>,
     /// The directories of Consul's client libraries, by the environment variable that the tests read. Set only for
     /// [`Need::Clients`].
-    pub(crate) clients: Vec<(&'static str, PathBuf)>,
+    pub(crate) clients: BTreeMap<&'static str, PathBuf>,
 }
 
 impl Tools {
     /// Sets the `PATH` of `command` so that these tools take precedence over the user's.
-    pub(crate) fn offer(&self, command: &mut Command) {
+    pub(crate) fn add_to_path(&self, command: &mut Command) {
         command.env("PATH", &self.path);
     }
 }
 
 /// Installs missing tools. If that is not possible, the error says what to install manually.
 pub(crate) fn ensure(project: &Project, needs: &[Need]) -> Result<Tools> {
-    ensure_beside(project, needs, |_| Ok(()))
+    ensure_while(project, needs, |_| Ok(()))
 }
 
 /// Installs missing tools and runs `meanwhile` concurrently. `meanwhile` may rely only on the Rust targets
 /// being installed.
-pub(crate) fn ensure_beside(
+pub(crate) fn ensure_while(
     project: &Project,
     needs: &[Need],
     meanwhile: impl FnOnce(&Progress) -> Result<()> + Send,
@@ -103,7 +104,7 @@ pub(crate) fn ensure_beside(
             scope.spawn(|| if bundle { installed::bindgen(project, &progress, &path) } else { Ok(()) });
         let packaged = scope.spawn(|| packages(project, &progress, &path, needs));
         let done = meanwhile(&progress);
-        (joined(trunk), joined(bindgen), joined(packaged), done)
+        (join_thread(trunk), join_thread(bindgen), join_thread(packaged), done)
     });
     trunk?;
     bindgen?;
@@ -126,10 +127,11 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     }
     let wasm_tests = needs.contains(&Need::WasmTests);
     if wasm_tests {
-        wanted.extend(WASMTIME.missing(project));
+        wanted.extend(WASMTIME.missing_packages(project));
     }
     if has_clients {
-        wanted.extend([PY_CONSUL, PYTHON_CONSUL2].iter().flat_map(|package| package.missing(project)));
+        wanted
+            .extend([PY_CONSUL, PYTHON_CONSUL2].iter().flat_map(|package| package.missing_packages(project)));
         wanted.extend((!has("node")).then_some("nodejs"));
     }
     if needs.contains(&Need::Interop) {
@@ -144,8 +146,8 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
         }
     }
     if browser {
-        wanted.extend(browser::missing(path));
-        wanted.extend(fonts::missing());
+        wanted.extend(browser::missing_packages(path));
+        wanted.extend(fonts::missing_packages());
     }
     if needs.contains(&Need::System) {
         // Daemons are in `/usr/sbin`, which is not on every `PATH`. The tests search that directory as well.
@@ -166,26 +168,26 @@ fn packages(project: &Project, progress: &Progress, path: &OsStr, needs: &[Need]
     let axe = browser.then(|| npm::AXE.ensure(project, progress, path)).transpose()?;
     let axe = axe.map(|modules| modules.join("axe-core").join("axe.min.js"));
     let browser = browser.then(|| fonts::check().and_then(|()| browser::find(path))).transpose()?;
-    let clients = if has_clients { clients(project, progress, path)? } else { Vec::new() };
+    let clients = if has_clients { clients(project, progress, path)? } else { BTreeMap::new() };
     let firefox = if needs_firefox { Some(browser::firefox(path)?) } else { None };
     Ok(Tools { path: path.to_owned(), firefox, wasm_opt, browser, axe, wasmtime, clients })
 }
 
 /// Installs Consul's client libraries, and returns the value of [`Tools::clients`].
-fn clients(project: &Project, progress: &Progress, path: &OsStr) -> Result<Vec<(&'static str, PathBuf)>> {
+fn clients(project: &Project, progress: &Progress, path: &OsStr) -> Result<BTreeMap<&'static str, PathBuf>> {
     process::find("node", Some(path))
         .context("the client tests need Node.js; install it with npm included")?;
-    Ok(vec![
+    Ok(BTreeMap::from([
         ("E2E_PY_CONSUL", PY_CONSUL.ensure(project, progress, path)?),
         ("E2E_PYTHON_CONSUL2", PYTHON_CONSUL2.ensure(project, progress, path)?),
         ("E2E_NODE_CONSUL", npm::CONSUL.ensure(project, progress, path)?),
-    ])
+    ]))
 }
 
 /// Installs maturin, and returns its directory and the `PATH` to run it with.
 pub(crate) fn maturin(project: &Project, progress: &Progress) -> Result<(PathBuf, OsString)> {
     let path = search_path(project)?;
-    apt::install(progress, &path, MATURIN.missing(project))?;
+    apt::install(progress, &path, MATURIN.missing_packages(project))?;
     Ok((MATURIN.ensure(project, progress, &path)?, path))
 }
 
@@ -208,6 +210,6 @@ fn cargo_home() -> Result<PathBuf> {
 }
 
 /// Returns the result of a thread, and propagates its panic.
-pub(crate) fn joined<T>(handle: thread::ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
+pub(crate) fn join_thread<T>(handle: thread::ScopedJoinHandle<'_, Result<T>>) -> Result<T> {
     handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }

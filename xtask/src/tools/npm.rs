@@ -12,19 +12,20 @@ use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 pub(super) struct Package {
     name: &'static str,
     version: &'static str,
-    with: &'static [&'static str],
+    extra_packages: &'static [&'static str],
     /// The name of its directory among the project's tools.
     directory: &'static str,
 }
 
 /// The accessibility checker. The browser tests inject it into the page; it is not part of the bundle.
-pub(super) const AXE: Package = Package { name: "axe-core", version: "4.14.1", with: &[], directory: "axe" };
+pub(super) const AXE: Package =
+    Package { name: "axe-core", version: "4.14.1", extra_packages: &[], directory: "axe" };
 
 /// The Consul client for Node.js.
 pub(super) const CONSUL: Package = Package {
     name: "consul",
     version: "2.0.1",
-    with: &["papi@1.1.2", "uuid@10.0.0"],
+    extra_packages: &["papi@1.1.2", "uuid@10.0.0"],
     directory: "node-consul",
 };
 
@@ -50,8 +51,8 @@ impl Package {
             let mut command = Command::new(npm);
             command.args(["install", "--no-save", "--no-fund", "--no-audit", "--no-update-notifier"]);
             command.args(["--ignore-scripts", "--prefix"]).arg(&folder);
-            command.arg(format!("{name}@{version}")).args(self.with).env("PATH", path);
-            process::quiet(step, &mut command)
+            command.arg(format!("{name}@{version}")).args(self.extra_packages).env("PATH", path);
+            process::run_quietly(step, &mut command)
         })?;
         self.installed(project).with_context(|| format!("npm did not install {name} {version}"))
     }

@@ -34,7 +34,7 @@ pub(super) fn ensure(project: &Project, progress: &Progress, path: &OsStr) -> Re
         let mut command = Command::new(npm);
         command.args(["install", "--no-save", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix"]);
         command.arg(&tools).arg(format!("binaryen@{VERSION}")).env("PATH", path);
-        process::quiet(step, &mut command)
+        process::run_quietly(step, &mut command)
     })?;
     Ok(installed(project))
 }

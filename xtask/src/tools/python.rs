@@ -9,9 +9,9 @@ use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 pub(super) struct Package {
     name: &'static str,
     version: &'static str,
-    with: &'static [&'static str],
+    extra_packages: &'static [&'static str],
     /// Instructions that are shown if the installation fails.
-    how: &'static str,
+    install_hint: &'static str,
 }
 
 /// The runtime for the tests that are compiled to WebAssembly. Its version is pinned because each
@@ -20,8 +20,8 @@ pub(super) struct Package {
 pub(super) const WASMTIME: Package = Package {
     name: "wasmtime",
     version: "50.0.1",
-    with: &[],
-    how: "the WebAssembly tests need Wasmtime from pip; install Python 3.9 or newer with pip, so that \
+    extra_packages: &[],
+    install_hint: "the WebAssembly tests need Wasmtime from pip; install Python 3.9 or newer with pip, so that \
           `python3 -m pip` runs",
 };
 
@@ -30,8 +30,8 @@ pub(super) const WASMTIME: Package = Package {
 pub(super) const MATURIN: Package = Package {
     name: "maturin",
     version: "1.16.0",
-    with: &["ziglang==0.17.1"],
-    how: "release builds need maturin and Zig from pip; install Python 3.9 or newer with pip, so that \
+    extra_packages: &["ziglang==0.17.1"],
+    install_hint: "release builds need maturin and Zig from pip; install Python 3.9 or newer with pip, so that \
           `python3 -m pip` runs",
 };
 
@@ -45,16 +45,24 @@ const HTTP_LIBRARIES: &[&str] = &[
     "six==1.17.0",
 ];
 
-const CLIENTS_HOW: &str = "the client tests need Consul libraries from pip; install Python 3.10 or newer with pip, so \
+const CLIENTS_HINT: &str = "the client tests need Consul libraries from pip; install Python 3.10 or newer with pip, so \
                            that `python3 -m pip` runs";
 
 /// A Consul client. Its module has the same name as that of [`PYTHON_CONSUL2`], so they cannot share a directory.
-pub(super) const PY_CONSUL: Package =
-    Package { name: "py_consul", version: "1.8.0", with: HTTP_LIBRARIES, how: CLIENTS_HOW };
+pub(super) const PY_CONSUL: Package = Package {
+    name: "py_consul",
+    version: "1.8.0",
+    extra_packages: HTTP_LIBRARIES,
+    install_hint: CLIENTS_HINT,
+};
 
 /// An older Consul client.
-pub(super) const PYTHON_CONSUL2: Package =
-    Package { name: "python_consul2", version: "0.1.5", with: HTTP_LIBRARIES, how: CLIENTS_HOW };
+pub(super) const PYTHON_CONSUL2: Package = Package {
+    name: "python_consul2",
+    version: "0.1.5",
+    extra_packages: HTTP_LIBRARIES,
+    install_hint: CLIENTS_HINT,
+};
 
 impl Package {
     /// Returns the directory for `PYTHONPATH` if the required version is installed.
@@ -68,9 +76,9 @@ impl Package {
     }
 
     /// Returns the Debian packages that must be installed first.
-    pub(super) fn missing(&self, project: &Project) -> &'static [&'static str] {
-        let has_pip = || process::answer("python3", &["-m", "pip", "--version"]).is_some();
-        let has_python = || process::answer("python3", &["--version"]).is_some();
+    pub(super) fn missing_packages(&self, project: &Project) -> &'static [&'static str] {
+        let has_pip = || process::stdout_of("python3", &["-m", "pip", "--version"]).is_some();
+        let has_python = || process::stdout_of("python3", &["--version"]).is_some();
         if self.installed(project).is_some() && has_python() || has_pip() {
             return &[];
         }
@@ -79,7 +87,7 @@ impl Package {
 
     /// Installs the package if necessary and returns its directory.
     pub(super) fn ensure(&self, project: &Project, progress: &Progress, path: &OsStr) -> Result<PathBuf> {
-        let python = process::find("python3", Some(path)).context(self.how)?;
+        let python = process::find("python3", Some(path)).context(self.install_hint)?;
         if let Some(folder) = self.installed(project) {
             return Ok(folder);
         }
@@ -92,8 +100,11 @@ impl Package {
             let mut command = Command::new(python);
             command.args(["-m", "pip", "install", "--disable-pip-version-check", "--no-deps"]);
             command.args(["--only-binary=:all:", "--target"]).arg(&folder);
-            command.arg(format!("{}=={}", self.name, self.version)).args(self.with).env("PATH", path);
-            process::quiet(step, &mut command).context(self.how)
+            command
+                .arg(format!("{}=={}", self.name, self.version))
+                .args(self.extra_packages)
+                .env("PATH", path);
+            process::run_quietly(step, &mut command).context(self.install_hint)
         })?;
         self.installed(project).with_context(|| format!("pip did not install {} {}", self.name, self.version))
     }

@@ -25,25 +25,24 @@ pub(crate) fn ensure(progress: &Progress, needs: &[Need]) -> Result<()> {
 
 /// Installs those of `wanted` that the active toolchain does not have.
 pub(crate) fn add(progress: &Progress, wanted: &[&str]) -> Result<()> {
-    let missing: Vec<&str> = wanted.iter().copied().filter(|target| !is_there(target)).collect();
+    let missing: Vec<&str> = wanted.iter().copied().filter(|target| !is_installed(target)).collect();
     if missing.is_empty() {
         return Ok(());
     }
     progress.run("rust targets", &format!("adding {}, a few seconds", missing.join(", ")), |step| {
-        process::quiet(step, Command::new("rustup").args(["target", "add"]).args(&missing)).with_context(
-            || {
+        process::run_quietly(step, Command::new("rustup").args(["target", "add"]).args(&missing))
+            .with_context(|| {
                 format!(
                     "failed to install the Rust targets {0}; run `rustup target add {0}`, or install your \
                      distribution's packages for them",
                     missing.join(" ")
                 )
-            },
-        )
+            })
     })
 }
 
-fn is_there(target: &str) -> bool {
-    process::answer("rustc", &["--print", "target-libdir", "--target", target])
+fn is_installed(target: &str) -> bool {
+    process::stdout_of("rustc", &["--print", "target-libdir", "--target", target])
         .and_then(|folder| Path::new(&folder).read_dir().ok())
         .is_some_and(|mut files| files.next().is_some())
 }

@@ -22,7 +22,7 @@ impl Node {
     }
 
     /// Waits until exactly the members `names` have this status.
-    fn lists(&self, status: &str, names: &[&str]) {
+    fn wait_for_members(&self, status: &str, names: &[&str]) {
         until(&format!("{names:?} to be {status}"), || {
             let list = value(&["members", "--json", "--url", &self.url]);
             let found = list["members"].as_array()?.iter().filter(|member| member["status"] == status);
@@ -38,10 +38,10 @@ fn nodes_killed_together_are_marked_down_by_refused_connections() {
         let mut nodes = vec![Node::start("a", &[])];
         let seed = nodes[0].url.clone();
         nodes.extend(names[1..].iter().map(|name| Node::start(name, &["--join", &seed])));
-        nodes.iter().for_each(|node| node.lists("alive", names));
+        nodes.iter().for_each(|node| node.wait_for_members("alive", names));
         let killed_at = Instant::now();
         nodes[survivors..].iter_mut().for_each(|node| node.running.0.kill().expect("kill process"));
-        nodes[..survivors].iter().for_each(|node| node.lists("down", &names[survivors..]));
+        nodes[..survivors].iter().for_each(|node| node.wait_for_members("down", &names[survivors..]));
         println!("{} of {count} were marked as down within {:?}", count - survivors, killed_at.elapsed());
     }
 }

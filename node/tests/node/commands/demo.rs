@@ -22,7 +22,7 @@ fn rows(lines: &[String]) -> Vec<(String, String, u32)> {
     rows.map(|row| (row[0].clone(), row[1].clone(), row[3].parse().expect("a process"))).collect()
 }
 
-fn alive(url: &str) -> u64 {
+fn alive_count(url: &str) -> u64 {
     value(&["status", "--json", "--url", url])["members"]["alive"].as_u64().unwrap_or_default()
 }
 
@@ -101,7 +101,7 @@ fn demo_forms_cluster_and_stops_on_sigterm() {
     let link = format!("Dashboard: http://{listen}/#code=");
     assert!(lines.iter().any(|line| line.starts_with(&link)), "{lines:?}");
     for (_, url, _) in &rows {
-        until("five nodes alive", || (alive(url) == 5).then_some(()));
+        until("five nodes alive", || (alive_count(url) == 5).then_some(()));
     }
     terminate(&demo.0);
     assert_eq!(until("the demo to exit", || demo.0.try_wait().expect("poll child")).code(), Some(0));
@@ -116,7 +116,7 @@ fn process_demo_survives_node_crash_and_children_exit_with_it() {
         start_demo(&["--nodes", "3", "--processes", "--interval-ms", "100", "--listen", &free_ports(3)]);
     let rows = rows(&lines);
     for (_, url, _) in &rows {
-        until("three nodes alive", || (alive(url) == 3).then_some(()));
+        until("three nodes alive", || (alive_count(url) == 3).then_some(()));
     }
     let (name, _, victim) = &rows[2];
     assert!(rows.iter().all(|row| row.2 != demo.0.id()));

@@ -22,15 +22,15 @@ type Environment = BTreeMap<String, String>;
 
 /// Returns the rest of the first line that starts with `word`, such as a Dockerfile instruction or a unit
 /// setting.
-fn after(word: &str, file: &'static str) -> &'static str {
+fn text_after(word: &str, file: &'static str) -> &'static str {
     file.lines()
         .find_map(|line| line.strip_prefix(word))
         .unwrap_or_else(|| panic!("no line begins with {word}"))
 }
 
 /// Returns the environment variables that the image sets.
-fn of_image() -> Environment {
-    let set = after("ENV ", DOCKERFILE).split(' ');
+fn image_environment() -> Environment {
+    let set = text_after("ENV ", DOCKERFILE).split(' ');
     set.map(|set| set.split_once('=').expect("NAME=value"))
         .map(|(name, value)| (name.into(), value.into()))
         .collect()
@@ -85,8 +85,9 @@ fn start(service: &str, containers: Vec<(String, Environment)>) -> Vec<Container
             _ => value,
         };
         let environment: Environment =
-            of_image().into_iter().chain(added).map(|(name, value)| (name, here(value))).collect();
-        let command = [words(after("ENTRYPOINT ", DOCKERFILE)), words(after("CMD ", DOCKERFILE))].concat();
+            image_environment().into_iter().chain(added).map(|(name, value)| (name, here(value))).collect();
+        let command =
+            [words(text_after("ENTRYPOINT ", DOCKERFILE)), words(text_after("CMD ", DOCKERFILE))].concat();
         let mut command = in_container(&command, &environment);
         let process = Running(command.stderr(Stdio::piped()).spawn().expect("run the binary"));
         Container { process, environment, url }
@@ -130,7 +131,7 @@ fn compose_nodes_form_a_healthy_cluster() {
     let environment =
         |service: &Value| serde_json::from_value(service["environment"].clone()).expect("variables");
     let nodes = services.iter().map(|(name, service)| (name.clone(), environment(service))).collect();
-    let (_, check) = after("HEALTHCHECK ", DOCKERFILE).split_once(" CMD ").expect("a command");
+    let (_, check) = text_after("HEALTHCHECK ", DOCKERFILE).split_once(" CMD ").expect("a command");
     for node in start("none", nodes) {
         let checked = node.output(&words(check));
         assert!(checked.status.success(), "{}", text(&checked.stderr));
@@ -181,7 +182,7 @@ fn kubernetes_pods_form_a_ready_cluster() {
 
 #[test]
 fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
-    let command = after("ExecStart=/usr/local/bin/rumormill ", UNIT)
+    let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
         .replace("/etc/rumormill/node.yaml", NODE_PATH)
         .replace("${CREDENTIALS_DIRECTORY}", &home().join("rumormill").display().to_string());
     let (run, further) = command.split_once(' ').expect("arguments");
@@ -191,7 +192,7 @@ fn systemd_unit_starts_and_does_not_restart_after_a_usage_error() {
 
     let usage_status =
         output(&["run", "--listen", "nowhere"]).status.code().expect("an exit code").to_string();
-    let prevented = after("RestartPreventExitStatus=", UNIT);
+    let prevented = text_after("RestartPreventExitStatus=", UNIT);
     assert!(
         prevented.split(' ').any(|status| status == usage_status),
         "{usage_status} is not in {prevented}"
@@ -205,7 +206,7 @@ fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
     let failed = output(&["run", "--listen", "127.0.0.1:0", "--key-file", key_file]);
     let error_status = failed.status.code().expect("an exit code").to_string();
 
-    let script = after("ExecStopPost=-/bin/sh -c ", UNIT).trim_matches('\'');
+    let script = text_after("ExecStopPost=-/bin/sh -c ", UNIT).trim_matches('\'');
     let script = script.replace("$$", "$").replace("sleep", "echo");
     for (status, delay) in [(error_status.as_str(), "5"), ("0", ""), ("101", ""), ("KILL", "")] {
         let stopped = Command::new("/bin/sh").args(["-c", &script]).env("EXIT_STATUS", status).output();
@@ -216,7 +217,7 @@ fn systemd_unit_delays_the_restart_after_an_error_but_not_after_a_crash() {
 /// A systemd older than 247 does not set `CREDENTIALS_DIRECTORY`, and replaces it with an empty string.
 #[test]
 fn systemd_unit_does_not_start_without_its_key() {
-    let command = after("ExecStart=/usr/local/bin/rumormill ", UNIT)
+    let command = text_after("ExecStart=/usr/local/bin/rumormill ", UNIT)
         .replace("/etc/rumormill/node.yaml", NODE_PATH)
         .replace("${CREDENTIALS_DIRECTORY}", "");
     let mut command = rumormill(&command.split(' ').collect::<Vec<_>>());
@@ -234,7 +235,7 @@ fn systemd_reload_signals_the_node_only_if_the_configuration_is_valid() {
     const SIGHUP: i32 = 1;
     const SIGKILL: i32 = 9;
 
-    let script = after("ExecReload=/bin/sh -c ", UNIT).trim_matches('\'');
+    let script = text_after("ExecReload=/bin/sh -c ", UNIT).trim_matches('\'');
     let script = script.replace("/usr/local/bin/rumormill", env!("CARGO_BIN_EXE_rumormill"));
     for (file, signal) in [(NODE_PATH, SIGHUP), ("/missing/node.yaml", SIGKILL)] {
         let mut main = Running(Command::new("sleep").arg("60").spawn().expect("run sleep"));

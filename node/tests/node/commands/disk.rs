@@ -25,7 +25,8 @@ async fn unnamed_node_takes_the_name_stored_in_its_data() {
 struct Acknowledged {
     keys: Vec<String>,
     /// Lower and upper bound of the counter.
-    added: (i64, i64),
+    counter_min: i64,
+    counter_max: i64,
 }
 
 /// Makes durable writes until the node stops responding.
@@ -41,11 +42,11 @@ fn write_until_node_exits(url: &str, round: u32, acknowledged: &Mutex<Acknowledg
             return;
         }
         acknowledged.lock().expect("no writer panics").keys.push(key);
-        acknowledged.lock().expect("no writer panics").added.1 += 1;
+        acknowledged.lock().expect("no writer panics").counter_max += 1;
         if !send(Method::POST, "counters/visits", json!({ "by": 1 })) {
             return;
         }
-        acknowledged.lock().expect("no writer panics").added.0 += 1;
+        acknowledged.lock().expect("no writer panics").counter_min += 1;
     }
 }
 
@@ -90,15 +91,17 @@ fn durable_writes_survive_killing_all_nodes() {
         );
 
         let acknowledged = acknowledged.lock().expect("no writer panics");
-        let (least, most) = acknowledged.added;
+        let counter_range = acknowledged.counter_min..=acknowledged.counter_max;
         until("all nodes to have everything", || {
             let has_all = |node: &Process| {
                 let entries = node.request(&["keys"])["keys"].as_array().cloned().expect("a list");
                 let has = |key: &str| entries.iter().any(|entry| entry["key"] == key);
-                let sum =
-                    entries.iter().find(|entry| entry["key"] == "visits").and_then(|it| it["value"].as_i64());
+                let sum = entries
+                    .iter()
+                    .find(|entry| entry["key"] == "visits")
+                    .and_then(|entry| entry["value"].as_i64());
                 acknowledged.keys.iter().all(|key| has(key))
-                    && sum.is_some_and(|sum| (least..=most).contains(&sum))
+                    && sum.is_some_and(|sum| counter_range.contains(&sum))
             };
             nodes.iter().all(has_all).then_some(())
         });

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 /// Returns `text` in the encodings and line ending styles that editors, spreadsheets and shells produce.
-fn variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
+fn encoding_variants(text: &str) -> [(&'static str, Vec<u8>); 7] {
     let wide = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     [
         ("UTF-8", text.into()),
@@ -47,7 +47,7 @@ fn files_are_read_in_all_supported_encodings() {
         ("scenario", "run.yaml", scenario, &["sim", "run"]),
         ("backup", "all.jsonl", &backup, &["restore", "--overwrite", "--url", &node.url]),
     ] {
-        for (variant, bytes) in variants(sample) {
+        for (variant, bytes) in encoding_variants(sample) {
             let path = save(file, &bytes).display().to_string();
             let printed = succeeds(&[command, &[&path]].concat());
             if what == "configuration" {
@@ -65,7 +65,7 @@ fn files_are_read_in_all_supported_encodings() {
 }
 
 /// Runs a command with `bytes` on its stdin.
-fn piped(arguments: &[&str], bytes: &[u8]) -> Output {
+fn run_with_stdin(arguments: &[&str], bytes: &[u8]) -> Output {
     let mut command = rumormill(arguments);
     let mut child = command
         .stdin(Stdio::piped())
@@ -90,14 +90,14 @@ fn dash_reads_from_stdin() {
         (b"a\0b", "a\0b"),
         (b"\0\x01\x02\x03", "\0\x01\x02\x03"),
     ] {
-        let set = piped(&[&["set", "color", "-"][..], &url].concat(), bytes);
+        let set = run_with_stdin(&[&["set", "color", "-"][..], &url].concat(), bytes);
         assert!(set.status.success(), "{}", text(&set.stderr));
         assert_eq!(succeeds(&[&["get", "color", "--no-newline"][..], &url].concat()), expected);
     }
-    let set = piped(&[&["set", "n", "-", "--value-json"][..], &url].concat(), b"[1,\n2]\n");
+    let set = run_with_stdin(&[&["set", "n", "-", "--value-json"][..], &url].concat(), b"[1,\n2]\n");
     assert!(set.status.success(), "{set:?}");
     assert!(node.request(&["get", "n"])["value"] == json!([1, 2]), "{set:?}");
-    let listed = piped(&["run", "--config", "-", "--print-config"], b"fanout = 4\n");
+    let listed = run_with_stdin(&["run", "--config", "-", "--print-config"], b"fanout = 4\n");
     assert!(text(&listed.stdout).contains("fanout: 4 "), "{listed:?}");
 }
 
@@ -173,7 +173,7 @@ fn numbers_keep_every_digit() {
     let backup = request(&["backup"]);
     assert!(backup.contains(&format!("\"value\":{digits}")), "{backup}");
     request(&["del", "id"]);
-    let restored = piped(&[&["restore"][..], &url].concat(), backup.as_bytes());
+    let restored = run_with_stdin(&[&["restore"][..], &url].concat(), backup.as_bytes());
     assert!(restored.status.success(), "{restored:?}");
     assert!(request(&["get", "id", "--json"]).contains(&format!("\"value\":{digits}")));
 }

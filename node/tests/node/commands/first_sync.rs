@@ -46,7 +46,7 @@ async fn state(node: &NodeHandle) -> SyncState {
 }
 
 /// A source with data, and a node that was partitioned from it during its first sync.
-struct Stalled {
+struct StalledSync {
     source: NodeHandle,
     node: NodeHandle,
     faults: Faults,
@@ -54,7 +54,7 @@ struct Stalled {
     revoked: String,
 }
 
-impl Stalled {
+impl StalledSync {
     async fn start(configure: impl Fn(NodeBuilder) -> NodeBuilder) -> Self {
         let faults = Faults::new();
         let revoked = token(Role::Write);
@@ -80,7 +80,7 @@ impl Stalled {
 
 #[tokio::test]
 async fn syncing_node_rejects_operations_that_need_a_complete_store() {
-    let Stalled { source: _source, node, faults, .. } = Stalled::start(|builder| builder).await;
+    let StalledSync { source: _source, node, faults, .. } = StalledSync::start(|builder| builder).await;
     let probe = request(&node, "GET", "/readyz", &[], "").await;
     check_problem(&probe, 503, "not-ready", &format!("of {} entries", KEYS + 3));
     assert_eq!(probe.json()["sync"]["state"], "syncing");
@@ -126,7 +126,7 @@ async fn syncing_node_rejects_operations_that_need_a_complete_store() {
 
 #[tokio::test]
 async fn sync_progress_is_hidden_from_scoped_and_anonymous_clients() {
-    let Stalled { source: _source, node, .. } = Stalled::start(|builder| builder.keys(keys())).await;
+    let StalledSync { source: _source, node, .. } = StalledSync::start(|builder| builder.keys(keys())).await;
     let claims = Claims::new(Role::Read).scoped(["k0"]).expect("a valid scope");
     let scoped = keys().token_with(DEFAULT_CLUSTER, &claims, Duration::from_secs(3_600));
     let unscoped = token(Role::Read);
@@ -150,8 +150,8 @@ async fn sync_progress_is_hidden_from_scoped_and_anonymous_clients() {
 
 #[tokio::test]
 async fn revoked_token_is_never_accepted_during_the_first_sync() {
-    let Stalled { source: _source, node, faults, revoked } =
-        Stalled::start(|builder| builder.keys(keys())).await;
+    let StalledSync { source: _source, node, faults, revoked } =
+        StalledSync::start(|builder| builder.keys(keys())).await;
     check_problem(
         &request_with(&node, &revoked, "GET", "/api/v1/keys/k00").await,
         503,
@@ -172,7 +172,7 @@ async fn revoked_token_is_never_accepted_during_the_first_sync() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_on_a_syncing_node_does_not_double_a_counter() {
-    let Stalled { source, node, faults, .. } = Stalled::start(|builder| builder.keys(keys())).await;
+    let StalledSync { source, node, faults, .. } = StalledSync::start(|builder| builder.keys(keys())).await;
     let backup = write_file("counter", COUNTER_BACKUP);
     let url = node.url();
     block_in_place(|| {
@@ -188,7 +188,7 @@ async fn restore_on_a_syncing_node_does_not_double_a_counter() {
 #[tokio::test(flavor = "multi_thread")]
 async fn incomplete_node_is_ready_but_refuses_backup_and_restore_unless_forced() {
     let configure = |builder: NodeBuilder| builder.keys(keys()).sync_timeout(Duration::from_secs(1));
-    let Stalled { source: _source, node, .. } = Stalled::start(configure).await;
+    let StalledSync { source: _source, node, .. } = StalledSync::start(configure).await;
     support::until("the timeout", async || (state(&node).await == SyncState::Incomplete).then_some(())).await;
     assert_eq!(request(&node, "GET", "/readyz", &[], "").await.status, 200);
     check_problem(&request(&node, "GET", "/readyz?complete", &[], "").await, 503, "not-ready", "incomplete");

@@ -58,7 +58,7 @@ fn as_version_1(der: &[u8]) -> CertificateDer<'static> {
     changed.into()
 }
 
-fn declare(fixture: &Fixture, checks: &[(&str, Value)]) {
+fn declare_checks(fixture: &Fixture, checks: &[(&str, Value)]) {
     let services = checks.iter().map(|(name, check)| json!({ "name": name, "check": check }));
     fixture.write("node.yaml", &json!({ "services": Vec::from_iter(services) }).to_string());
     signal(Signal::HUP, fixture.node.running.0.id());
@@ -73,7 +73,7 @@ fn http_check_accepts_irregular_headers() {
         let address = serve(format!("HTTP/1.1 200 OK\r\n{header}"), |stream| stream);
         (name, json!({ "http": format!("http://{address}"), "interval_ms": 100 }))
     });
-    declare(&fixture, &checks);
+    declare_checks(&fixture, &checks);
     for (name, _) in checks {
         becomes(&fixture, name, "up", "HTTP 200");
     }
@@ -103,7 +103,8 @@ fn https_check_verifies_the_certificate() {
     };
     let by_address = issued("127.0.0.1", &TLS12);
     let by_name = issued("shop.test", &TLS13);
-    let [pinned, outdated] = [&other, &expired].map(|it| serve_tls(it.der(), it.key(), &TLS13));
+    let [pinned, outdated] =
+        [&other, &expired].map(|certificate| serve_tls(certificate.der(), certificate.key(), &TLS13));
     let version_1 = serve_tls(&as_version_1(ca.der()), ca.key(), &TLS13);
     let cases = [
         ("version-1", json!({ "http": version_1, "ca": "ca.pem" }), "down", "X.509 version 1"),
@@ -116,7 +117,7 @@ fn https_check_verifies_the_certificate() {
         ("no-ca", json!({ "http": by_address }), "down", "'ca'"),
         ("expired", json!({ "http": outdated, "ca": "expired.pem" }), "down", "the certificate has expired"),
     ];
-    declare(&fixture, &cases.each_ref().map(|(name, check, ..)| (*name, check.clone())));
+    declare_checks(&fixture, &cases.each_ref().map(|(name, check, ..)| (*name, check.clone())));
     for (name, _, health, reason) in cases {
         becomes(&fixture, name, health, reason);
     }
@@ -139,7 +140,7 @@ fn declared_check_sends_server_name_and_explains_a_failure() {
     let url = format!("http://user:secret@{}/health?key=secret", site.address);
     let quiet_site = Site::start(503);
     let verbose = json!({ "http": url, "server_name": "shop.test", "output": true, "interval_ms": 100, "timeout_ms": 60_000 });
-    declare(&fixture, &[("verbose", verbose), ("quiet", json!({ "http": quiet_site.url() }))]);
+    declare_checks(&fixture, &[("verbose", verbose), ("quiet", json!({ "http": quiet_site.url() }))]);
 
     let first = becomes(&fixture, "verbose", "down", &format!("HTTP 503 ({}): body 1", site.url()));
     let request = until("further responses", || site.requests().get(3).cloned());

@@ -37,7 +37,11 @@ fn file_is_replaced_only_by_changed_and_valid_output() {
     let real = fixture.folder.join("real");
     // Only root can change a file's owner. For other users, the test checks that their own ownership is kept.
     chown(&real, rustix::process::geteuid().is_root().then_some(4_321), None).expect("allowed");
-    let access = || fs::metadata(&real).map(|it| (it.uid(), it.gid(), it.mode())).expect("file exists");
+    let access = || {
+        fs::metadata(&real)
+            .map(|metadata| (metadata.uid(), metadata.gid(), metadata.mode()))
+            .expect("file exists")
+    };
     let before = access();
     let reader = fs::File::open(&real).expect("file exists");
     let render = fixture.spawn("exec rumormill render t file --check 'grep -qv bad' --exec cat real");

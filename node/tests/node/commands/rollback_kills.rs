@@ -61,14 +61,14 @@ async fn check_kills(name: &str, peer: Option<&Process>) {
     let mut runs = Vec::new();
     for _ in 0..kills {
         let span = Duration::from_millis(300 + rng.below(2_700));
-        runs.push(observe(&synced(&node).await, &turn, span).await);
+        runs.push(sample_values(&client_after_sync(&node).await, &turn, span).await);
         node.running.kill();
         sleep(Duration::from_millis(rng.below(1_000))).await;
         node = start();
     }
     load.abort();
 
-    let client = synced(&node).await;
+    let client = client_after_sync(&node).await;
     let mut accepted = 0;
     let mut refused_ms = Vec::new();
     for Run { samples, last_status } in runs {
@@ -110,7 +110,7 @@ async fn write_constantly(client: Client, turn: Arc<Mutex<()>>) {
     }
 }
 
-async fn synced(node: &Process) -> Client {
+async fn client_after_sync(node: &Process) -> Client {
     let client = client(&node.url);
     until("the first sync", async || (status(&client).await["sync"]["state"] == "synced").then_some(()))
         .await;
@@ -118,7 +118,7 @@ async fn synced(node: &Process) -> Client {
 }
 
 /// Takes samples for at least `span`, and until the first one has been committed.
-async fn observe(client: &Client, turn: &Mutex<()>, span: Duration) -> Run {
+async fn sample_values(client: &Client, turn: &Mutex<()>, span: Duration) -> Run {
     let end = Instant::now() + span;
     let mut samples: Vec<Sample> = Vec::new();
     loop {

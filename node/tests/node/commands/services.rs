@@ -91,7 +91,10 @@ async fn api_accepts_any_address_but_discovery_skips_invalid_hosts() {
     let cluster =
         node.watch_cluster().await.expect("node is running").next().await.expect("initial cluster view");
     let used = instances("shop", &cluster);
-    assert_eq!(Vec::from_iter(used.iter().map(|it| (it.address.as_deref(), it.port))), [(Some("::1"), None)]);
+    assert_eq!(
+        Vec::from_iter(used.iter().map(|instance| (instance.address.as_deref(), instance.port))),
+        [(Some("::1"), None)]
+    );
 }
 
 #[test]

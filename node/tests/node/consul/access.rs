@@ -63,7 +63,8 @@ async fn reads_need_the_read_role_and_writes_the_write_role() {
 async fn token_header_takes_precedence_over_bearer_and_parameter() {
     let (agent, keys) = with_key().await;
     let valid = keys.token(CLUSTER, Role::Read, HOUR);
-    let (valid, bearer) = (valid.as_str(), format!("Bearer {valid}"));
+    let valid = valid.as_str();
+    let bearer = format!("Bearer {valid}");
     for (header, authorization, parameter, status) in [
         (valid, "Bearer wrong", "wrong", 200),
         ("wrong", bearer.as_str(), valid, 403),
@@ -82,7 +83,7 @@ async fn token_header_takes_precedence_over_bearer_and_parameter() {
 async fn blocked_request_ends_when_its_token_is_revoked_or_expires() {
     let (agent, keys) = with_key().await;
     let token = keys.token(CLUSTER, Role::Read, HOUR);
-    let query = agent.with_token(&token).block("kv/k").await;
+    let query = agent.with_token(&token).start_blocking_query("kv/k").await;
     agent.node.revoke(&token.parse().expect("a token")).await.expect("the node is running");
     check_error(&query.await.expect("a response"), 403, "revoked");
 

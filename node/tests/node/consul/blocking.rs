@@ -50,7 +50,7 @@ async fn client_that_alternates_between_nodes_sees_each_change_once() {
             }
             let reader = &agents[change % 3];
             let query = reader.spawn_query(path, known);
-            reader.blocks(1).await;
+            reader.wait_until_blocked(1).await;
             match path.starts_with("kv") {
                 true => drop(agents[0].put("kv/app/port", change.to_string()).await),
                 false => agents[0].register(json!({ "Name": "web", "Port": change })).await,
@@ -70,7 +70,7 @@ async fn unrelated_writes_and_unchanged_heartbeats_wake_no_query() {
     agent.put("agent/check/pass/service:web?note=fine", "").await;
     let mut queries = Vec::new();
     for path in ["kv/app", "kv/app/?recurse", "health/service/web", "health/state/any"] {
-        queries.push(agent.block(path).await);
+        queries.push(agent.start_blocking_query(path).await);
     }
     for number in 0..1_000 {
         agent.node.set(&format!("apple/{number}"), number).await.expect("the write succeeds");
@@ -91,7 +91,7 @@ async fn unrelated_writes_and_unchanged_heartbeats_wake_no_query() {
 #[tokio::test]
 async fn change_of_another_service_does_not_end_a_query() {
     let agent = Agent::start(node("a")).await;
-    let query = agent.block("health/service/web").await;
+    let query = agent.start_blocking_query("health/service/web").await;
     agent.register(json!({ "Name": "db" })).await;
     until("the query to be evaluated", async || (agent.metric("wakeups_total").await > 0).then_some(()))
         .await;
@@ -104,7 +104,7 @@ async fn equal_queries_share_one_evaluation() {
     let agent = Agent::start(node("a")).await;
     let known = index(&agent.get("kv/k?raw").await);
     let queries: Vec<_> = (0..50).map(|step| agent.spawn_query("kv/k?raw", known + step * STEP)).collect();
-    agent.blocks(50).await;
+    agent.wait_until_blocked(50).await;
     agent.put("kv/k", "v").await;
     for (step, response) in (2..).zip(join_all(queries).await) {
         let response = response.expect("a response");
@@ -118,7 +118,7 @@ async fn rewrite_of_the_same_value_and_delete_end_a_query() {
     let agent = Agent::start(node("a")).await;
     agent.put("kv/k", "v").await;
     for (method, status) in [("PUT", 200), ("DELETE", 404)] {
-        let query = agent.block("kv/k").await;
+        let query = agent.start_blocking_query("kv/k").await;
         agent.write(method, "kv/k", "v").await;
         let response = query.await.expect("a response");
         assert_eq!((response.status, index(&response) / STEP), (status, 2));
@@ -130,10 +130,10 @@ async fn disconnect_releases_the_slot_and_the_subscription() {
     let agent = Agent::start(node("a")).await;
     let followers = async || crate::support::metric(&agent.node, "rumormill_followers").await;
     let before = followers().await;
-    let query = agent.block("kv/k").await;
+    let query = agent.start_blocking_query("kv/k").await;
     assert_eq!(followers().await, before + 1);
     query.abort();
-    agent.blocks(0).await;
+    agent.wait_until_blocked(0).await;
     until("the subscription to end", async || (followers().await == before).then_some(())).await;
 }
 
@@ -143,7 +143,7 @@ async fn blocked_requests_receive_the_current_state_when_the_node_leaves_or_stop
     let b = a.peer("b").await;
     a.put("kv/k", "v").await;
     all_equal(&[a.node.clone(), b.node.clone()]).await;
-    let queries = [a.block("kv/k?raw").await, b.block("kv/k?raw").await];
+    let queries = [a.start_blocking_query("kv/k?raw").await, b.start_blocking_query("kv/k?raw").await];
     a.node.leave().await.expect("the node is running");
     b.node.shutdown().await;
     for response in join_all(queries).await {
@@ -158,7 +158,7 @@ async fn leaving_node_does_not_withdraw_its_instances_from_its_own_clients() {
     let _peer = agent.peer("b").await;
     agent.register(json!({ "Name": "web" })).await;
     let before = agent.get("health/service/web?passing").await;
-    let query = agent.block("health/service/web?passing").await;
+    let query = agent.start_blocking_query("health/service/web?passing").await;
     agent.node.leave().await.expect("the node is running");
     let response = query.await.expect("a response");
     assert_eq!((&response.body, index(&response)), (&before.body, index(&before)));
@@ -179,7 +179,7 @@ async fn requests_beyond_the_limit_get_429_while_other_requests_still_work() {
         // Connect in batches that fit in the listen backlog.
         let batch = 100.min(limit - queries.len() as u64);
         queries.extend((0..batch).map(|_| agent.spawn_query("kv/k?raw", known)));
-        agent.blocks(queries.len() as u64).await;
+        agent.wait_until_blocked(queries.len() as u64).await;
     }
     check_error(&agent.get(&format!("kv/k?index={known}")).await, 429, "blocking queries");
     assert_eq!(agent.get("kv/k?index=1").await.status, 404);

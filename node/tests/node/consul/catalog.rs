@@ -99,7 +99,7 @@ async fn instances_are_ordered_and_filtered_by_tags_node_tags_and_health() {
     b.register(json!({ "Name": "Web", "ID": "3", "Tags": ["x"], "Check": { "TTL": "1h" } })).await;
     b.register(json!({ "Name": "web", "ID": "1", "Tags": ["z"] })).await;
     a.register(json!({ "Name": "web", "ID": "4", "Tags": ["y"] })).await;
-    a.lists("health/service/web", "/Service/ID", json!(["4", "1", "2", "3"])).await;
+    a.wait_for_field("health/service/web", "/Service/ID", json!(["4", "1", "2", "3"])).await;
     for (parameters, ids) in [
         ("tag=x", json!(["2", "3"])),
         ("tag=x&tag=Y", json!(["2"])),
@@ -130,11 +130,11 @@ async fn failed_node_is_critical_and_node_that_left_is_omitted() {
     for agent in [&a, &b, &c] {
         agent.register(json!({ "Name": "web" })).await;
     }
-    a.lists("health/service/web?passing", "/Node/Node", json!(["a", "b", "c"])).await;
+    a.wait_for_field("health/service/web?passing", "/Node/Node", json!(["a", "b", "c"])).await;
     c.node.leave().await.expect("the node is running");
-    a.lists("agent/members", "/Status", json!([1, 1, 3])).await;
+    a.wait_for_field("agent/members", "/Status", json!([1, 1, 3])).await;
     b.node.shutdown().await;
-    a.lists("agent/members", "/Status", json!([1, 4, 3])).await;
+    a.wait_for_field("agent/members", "/Status", json!([1, 4, 3])).await;
     assert_eq!(column(&a.json("health/service/web?passing").await, "/Node/Node"), json!(["a"]));
     assert_eq!(
         column(&a.json("health/service/web").await, "/Checks/0/Status"),

@@ -1,5 +1,5 @@
 use super::{Agent, check_error, column, index};
-use crate::checks::{Site, allowing};
+use crate::checks::{Site, node_with_check_network};
 use crate::commands::data_directory;
 use crate::support::{node, until};
 use rumormill_node::cluster::select;
@@ -19,29 +19,29 @@ async fn check_ids(agent: &Agent) -> Value {
 #[tokio::test]
 async fn each_check_is_listed_on_another_node() {
     let site = Site::start(200);
-    let a = Agent::start(allowing("client")).await;
+    let a = Agent::start(node_with_check_network("client")).await;
     let b = a.peer("b").await;
     let checks = json!([{ "TCP": site.address, "Interval": "1s" }, { "TTL": "1h", "Status": "warning" }]);
     a.register(
         json!({ "Name": "web", "Check": { "HTTP": site.url(), "Interval": "1ms" }, "Checks": checks }),
     )
     .await;
-    b.lists("health/checks/web", "/Status", json!(["passing", "passing", "warning"])).await;
-    b.lists("health/checks/web", "/Type", json!(["http", "tcp", "ttl"])).await;
+    b.wait_for_field("health/checks/web", "/Status", json!(["passing", "passing", "warning"])).await;
+    b.wait_for_field("health/checks/web", "/Type", json!(["http", "tcp", "ttl"])).await;
     assert_eq!(check_ids(&b).await, json!(["service:web:1", "service:web:2", "service:web:3"]));
     site.set_status(500);
-    b.lists("health/checks/web", "/Status", json!(["critical", "passing", "warning"])).await;
+    b.wait_for_field("health/checks/web", "/Status", json!(["critical", "passing", "warning"])).await;
     assert_eq!(index(&a.get("health/service/web").await), index(&b.get("health/service/web").await));
 }
 
 #[tokio::test]
 async fn http_check_sends_its_secrets_but_does_not_publish_them() {
     let site = Site::start(200);
-    let agent = Agent::start(allowing("client")).await;
+    let agent = Agent::start(node_with_check_network("client")).await;
     let url = format!("http://user:secret%21@{}/health?key=secret", site.address);
     let headers = json!({ "Host": ["shop.test"], "X-Key": ["secret", "2"] });
     agent.register(json!({ "Name": "web", "Check": { "HTTP": url, "Method": "HEAD", "Header": headers, "Interval": "1s" } })).await;
-    agent.lists("health/checks/web", "/Status", json!(["passing"])).await;
+    agent.wait_for_field("health/checks/web", "/Status", json!(["passing"])).await;
     let request = site.requests().remove(0);
     assert!(request.starts_with("HEAD /health?key=secret HTTP/1.1\nhost: shop.test\n"), "{request}");
     assert!(request.ends_with("authorization: Basic dXNlcjpzZWNyZXQh\nx-key: secret\nx-key: 2"), "{request}");
@@ -58,7 +58,7 @@ async fn registration_keeps_omitted_checks_unless_it_replaces_them() {
     register_check(&agent, json!({ "Name": "sealed", "ServiceID": "web", "TTL": "1h" })).await;
     agent.register(json!({ "Name": "web", "Tags": ["new"] })).await;
     assert_eq!(check_ids(&agent).await, json!(["service:web", "sealed"]));
-    agent.lists("health/checks/web", "/Status", json!(["critical", "critical"])).await;
+    agent.wait_for_field("health/checks/web", "/Status", json!(["critical", "critical"])).await;
 
     agent.put("agent/check/deregister/service:web", "").await;
     assert_eq!(check_ids(&agent).await, json!(["sealed"]));
@@ -71,18 +71,18 @@ async fn registration_keeps_omitted_checks_unless_it_replaces_them() {
 async fn node_check_applies_to_every_instance() {
     let a = Agent::start(node("a")).await;
     let b = a.peer("b").await;
-    let blocked = b.block("health/state/critical").await;
+    let blocked = b.start_blocking_query("health/state/critical").await;
     register_check(&a, json!({ "Name": "disk", "TTL": "1h" })).await;
     assert_eq!(column(&blocked.await.expect("a response").json(), "/CheckID"), json!(["disk"]));
 
     a.node.publish(Service::new("web")).await.expect("a valid service");
-    b.lists("health/node/a", "/Status", json!(["passing", "critical", "passing"])).await;
+    b.wait_for_field("health/node/a", "/Status", json!(["passing", "critical", "passing"])).await;
     assert_eq!(b.json("health/service/web?passing").await, json!([]));
     assert_eq!(b.node.catalog().await.expect("running").instances[0].health, Health::Down);
     a.put("agent/check/pass/disk", "").await;
-    b.lists("health/service/web?passing", "/Service/ID", json!(["web"])).await;
+    b.wait_for_field("health/service/web?passing", "/Service/ID", json!(["web"])).await;
     a.put("agent/check/deregister/disk", "").await;
-    b.lists("health/node/a", "/CheckID", json!(["serfHealth", "service:web"])).await;
+    b.wait_for_field("health/node/a", "/CheckID", json!(["serfHealth", "service:web"])).await;
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn node_maintenance_excludes_even_declared_instances() {
     agent.node.reserve_services(["web".to_owned()]);
     agent.put("agent/maintenance?enable=true&reason=kernel", "").await;
     agent.node.publish(Service::new("web")).await.expect("a valid service");
-    agent.lists("health/state/critical", "/CheckID", json!(["_node_maintenance"])).await;
+    agent.wait_for_field("health/state/critical", "/CheckID", json!(["_node_maintenance"])).await;
     assert_eq!(agent.json("agent/checks").await["_node_maintenance"]["Notes"], "kernel");
     assert_eq!(select("web", &agent.node.catalog().await.expect("running")), []);
     agent.put("agent/maintenance?enable=false", "").await;
@@ -138,7 +138,7 @@ async fn new_output_alone_is_visible_only_on_the_agent() {
 #[tokio::test]
 async fn checks_addresses_and_maintenance_survive_a_restart() {
     let site = Site::start(200);
-    let builder = allowing("client").data_dir(data_directory("consul-checks"));
+    let builder = node_with_check_network("client").data_dir(data_directory("consul-checks"));
     let agent = Agent::start(builder.clone()).await;
     let addresses = json!({ "grpc": { "Address": "grpc://127.0.0.1:9000", "Port": 9000 } });
     let checks = json!([{ "HTTP": site.url(), "Interval": "1s" }, { "TTL": "1h", "Status": "warning" }]);
@@ -151,10 +151,10 @@ async fn checks_addresses_and_maintenance_survive_a_restart() {
     let agent = Agent::start(builder).await;
     assert_eq!(agent.json("agent/checks").await["short"]["Status"], "critical");
     let peer = agent.peer("b").await;
-    peer.lists("health/checks/web", "/Status", json!(["passing", "warning"])).await;
-    peer.lists("health/state/critical", "/CheckID", json!(["short", "_node_maintenance"])).await;
-    peer.lists("catalog/service/web", "/ServiceTaggedAddresses", json!([addresses])).await;
-    peer.lists("health/service/web", "/Service/EnableTagOverride", json!([true])).await;
+    peer.wait_for_field("health/checks/web", "/Status", json!(["passing", "warning"])).await;
+    peer.wait_for_field("health/state/critical", "/CheckID", json!(["short", "_node_maintenance"])).await;
+    peer.wait_for_field("catalog/service/web", "/ServiceTaggedAddresses", json!([addresses])).await;
+    peer.wait_for_field("health/service/web", "/Service/EnableTagOverride", json!([true])).await;
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ async fn start() -> Agent {
     agent
 }
 
-fn filtered(path: &str, filter: &str) -> String {
+fn path_with_filter(path: &str, filter: &str) -> String {
     format!("{path}?filter={}", utf8_percent_encode(filter, NON_ALPHANUMERIC))
 }
 
@@ -43,7 +43,7 @@ async fn operators_select_instances() {
         (r#""not" in Node.Node"#, &[]),
     ];
     for (filter, expected) in cases {
-        let entries = agent.json(&filtered("health/service/web", filter)).await;
+        let entries = agent.json(&path_with_filter("health/service/web", filter)).await;
         assert_eq!(column(&entries, "/Service/ID"), json!(expected), "{filter}");
     }
 }
@@ -64,11 +64,11 @@ async fn every_list_applies_and_validates_its_filter() {
         ("agent/checks", "Type == ttl", "prod"),
         ("agent/members", "Name == a", "dc1"),
     ] {
-        let matching = agent.json(&filtered(path, filter)).await;
+        let matching = agent.json(&path_with_filter(path, filter)).await;
         assert!(matching.to_string().contains(selected), "{path}: {matching}");
-        let others = agent.json(&filtered(path, &format!("not {filter}"))).await;
+        let others = agent.json(&path_with_filter(path, &format!("not {filter}"))).await;
         assert!(!others.to_string().contains(selected), "{path}: {others}");
-        check_error(&agent.get(&filtered(path, "Colour == red")).await, 400, "'Colour' is unknown");
+        check_error(&agent.get(&path_with_filter(path, "Colour == red")).await, 400, "'Colour' is unknown");
     }
 }
 
@@ -93,7 +93,7 @@ async fn invalid_filter_gets_400_even_without_instances() {
         ("(Service.ID == a", "expected ')'"),
         ("Service.ID == a AND Service.ID == b", "but found 'AND'"),
     ] {
-        check_error(&agent.get(&filtered("health/service/web", filter)).await, 400, cause);
+        check_error(&agent.get(&path_with_filter("health/service/web", filter)).await, 400, cause);
     }
     check_error(&agent.get("catalog/nodes?filter=Node==a&filter=Node==b").await, 400, "only one filter");
 }
@@ -111,8 +111,8 @@ async fn delete_with_a_filter_is_rejected() {
 async fn length_nesting_and_conditions_are_limited() {
     let agent = Agent::start(node("a")).await;
     let check = async |limit: usize, build: fn(usize) -> String| {
-        agent.json(&filtered("catalog/nodes", &build(limit))).await;
-        let response = agent.get(&filtered("catalog/nodes", &build(limit + 1))).await;
+        agent.json(&path_with_filter("catalog/nodes", &build(limit))).await;
+        let response = agent.get(&path_with_filter("catalog/nodes", &build(limit + 1))).await;
         check_error(&response, 400, &format!("than {limit} "));
     };
     check(4_096, |bytes| format!("ID=={}", "a".repeat(bytes - 4))).await;
@@ -124,10 +124,11 @@ async fn length_nesting_and_conditions_are_limited() {
 #[tokio::test]
 async fn blocked_query_ends_only_if_its_selection_changes() {
     let agent = start().await;
-    let old_path = filtered("health/service/web", "Service.ID == old");
+    let old_path = path_with_filter("health/service/web", "Service.ID == old");
     let old_index = index(&agent.get(&old_path).await);
-    let old_query = agent.block(&old_path).await;
-    let new_query = agent.block(&filtered("health/service/web", "Service.ID == new")).await;
+    let old_query = agent.start_blocking_query(&old_path).await;
+    let new_query =
+        agent.start_blocking_query(&path_with_filter("health/service/web", "Service.ID == new")).await;
 
     agent.put("agent/service/deregister/new", "").await;
     assert_eq!(new_query.await.expect("a response").json(), json!([]));

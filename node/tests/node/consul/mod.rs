@@ -72,9 +72,11 @@ impl Agent {
         if !headers.iter().any(|(name, _)| *name == "host") {
             head += &format!("host: {}\r\n", self.address);
         }
-        let token = Some(("x-consul-token", self.token.as_str())).filter(|_| !self.token.is_empty());
-        for (name, value) in headers.iter().chain(&token) {
+        for (name, value) in headers {
             head += &format!("{name}: {value}\r\n");
+        }
+        if !self.token.is_empty() {
+            head += &format!("x-consul-token: {}\r\n", self.token);
         }
         head += &format!("content-length: {}\r\n\r\n", body.len());
         let mut stream = TcpStream::connect(self.address).await.expect("the node listens");
@@ -116,7 +118,7 @@ impl Agent {
     }
 
     /// Waits until a field has the expected value in every element of a list.
-    async fn lists(&self, path: &str, field: &str, expected: Value) {
+    async fn wait_for_field(&self, path: &str, field: &str, expected: Value) {
         let is_listed = async || (column(&self.json(path).await, field) == expected).then_some(());
         until(&format!("{field} in {path} to be {expected}"), is_listed).await;
     }
@@ -129,15 +131,15 @@ impl Agent {
     }
 
     /// Sends a query with the current index, and waits until it is blocked.
-    async fn block(&self, path: &str) -> JoinHandle<Response> {
+    async fn start_blocking_query(&self, path: &str) -> JoinHandle<Response> {
         let before = self.metric("blocked_queries").await;
         let query = self.spawn_query(path, index(&self.get(path).await));
-        self.blocks(before + 1).await;
+        self.wait_until_blocked(before + 1).await;
         query
     }
 
     /// Waits until exactly `count` requests are blocked.
-    async fn blocks(&self, count: u64) {
+    async fn wait_until_blocked(&self, count: u64) {
         let is_reached = async || (self.metric("blocked_queries").await == count).then_some(());
         until(&format!("{count} blocked queries"), is_reached).await;
     }

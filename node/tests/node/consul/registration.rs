@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 /// Returns the status and output of the only check of `web`.
-async fn result(agent: &Agent) -> Value {
+async fn check_result(agent: &Agent) -> Value {
     let check = agent.json("health/checks/web").await[0].take();
     json!([check["Status"], check["Output"]])
 }
@@ -22,7 +22,7 @@ async fn registration_reads_back_on_another_node_as_it_was_sent() {
         "Check": null, "Checks": [null, {}, { "TTL": "0s", "HTTP": "" }], "Kind": "", "Connect": { "Native": false },
     }))
     .await;
-    b.lists("health/service/web?passing", "/Service/ID", json!(["host:web/1:80"])).await;
+    b.wait_for_field("health/service/web?passing", "/Service/ID", json!(["host:web/1:80"])).await;
     let service = b.json("health/service/web").await[0]["Service"].take();
     assert_eq!(service, a.json("agent/service/host%3Aweb%2F1%3A80").await);
     assert_eq!(
@@ -32,7 +32,7 @@ async fn registration_reads_back_on_another_node_as_it_was_sent() {
     for _ in 0..2 {
         assert_eq!(a.put("agent/service/deregister/host:web/1:80", "").await, "");
     }
-    b.lists("health/service/web", "/Service/ID", json!([])).await;
+    b.wait_for_field("health/service/web", "/Service/ID", json!([])).await;
 }
 
 #[tokio::test]
@@ -48,14 +48,14 @@ async fn ttl_check_starts_as_critical_and_follows_heartbeats() {
     );
     for (verb, status) in [("fail", "critical"), ("warn", "warning"), ("pass", "passing")] {
         assert_eq!(agent.put(&format!("agent/check/{verb}/c%3A1?note=a+b"), "").await, "");
-        assert_eq!(result(&agent).await, json!([status, "a b"]));
+        assert_eq!(check_result(&agent).await, json!([status, "a b"]));
     }
     agent.register(service).await;
-    assert_eq!(result(&agent).await, json!(["passing", "a b"]));
+    assert_eq!(check_result(&agent).await, json!(["passing", "a b"]));
 
     let update = json!({ "status": "warning", "output": format!("a\nb{}", "é".repeat(4_000)) });
     agent.put("agent/check/update/c:1", update.to_string()).await;
-    assert_eq!(result(&agent).await, json!(["warning", format!("a b{}", "é".repeat(126))]));
+    assert_eq!(check_result(&agent).await, json!(["warning", format!("a b{}", "é".repeat(126))]));
     for id in ["missing", "service:web"] {
         check_error(&agent.send("PUT", &format!("agent/check/pass/{id}"), &[], b"").await, 404, id);
     }
@@ -72,8 +72,8 @@ async fn expired_ttl_makes_an_instance_critical_and_only_a_native_one_is_deregis
     let mut native = Instance::new(Service { ttl_ms: Some(100), ..Service::new("web") });
     native.check = Some(check);
     agent.node.register(native).await.expect("a valid instance");
-    agent.lists("health/checks/web", "/ServiceID", json!(["kept"])).await;
-    assert_eq!(result(&agent).await[0], "critical");
+    agent.wait_for_field("health/checks/web", "/ServiceID", json!(["kept"])).await;
+    assert_eq!(check_result(&agent).await[0], "critical");
 }
 
 #[tokio::test]
@@ -82,7 +82,7 @@ async fn natively_registered_ttl_accepts_heartbeats() {
     let web = Service { ttl_ms: Some(3_600_000), ..Service::new("web") };
     agent.node.publish(web).await.expect("a valid service");
     agent.put("agent/check/warn/service:web?note=slow", "").await;
-    assert_eq!(result(&agent).await, json!(["warning", "slow"]));
+    assert_eq!(check_result(&agent).await, json!(["warning", "slow"]));
 }
 
 #[tokio::test]

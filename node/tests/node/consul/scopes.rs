@@ -95,15 +95,15 @@ async fn blocking_queries_with_different_scopes_do_not_share_results() {
     let other = scoped.with_token(&scoped_token(&keys, Role::Read, &["zone/"]));
     let path = "kv/?recurse";
     let known = index(&scoped.get(path).await);
-    let all = unscoped.block(path).await;
+    let all = unscoped.start_blocking_query(path).await;
     let own = scoped.spawn_query(path, known);
     let others = other.spawn_query(path, index(&other.get(path).await));
-    unscoped.blocks(3).await;
+    unscoped.wait_until_blocked(3).await;
 
     unscoped.put("kv/zone/s3cret", "changed").await;
     assert!(all.await.expect("a response").body.contains("apple/s3cret"));
     assert_eq!(column(&others.await.expect("a response").json(), "/Key"), json!(["zone/s3cret"]));
-    unscoped.blocks(1).await;
+    unscoped.wait_until_blocked(1).await;
     assert_eq!(index(&scoped.get(path).await), known, "the index depends only on the scope");
 
     unscoped.write("DELETE", "kv/web/b", "").await;
@@ -115,7 +115,7 @@ async fn write_outside_the_scope_does_not_wake_a_blocking_query() {
     let (unscoped, scoped, _) = start().await;
     let known = index(&scoped.get("kv/?recurse").await);
     let query = scoped.spawn_query("kv/?recurse", known);
-    unscoped.blocks(1).await;
+    unscoped.wait_until_blocked(1).await;
     unscoped.put("kv/other/k", "changed").await;
     unscoped.put("kv/web/a", "changed").await;
     query.await.expect("a response");

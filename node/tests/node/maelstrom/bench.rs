@@ -22,11 +22,11 @@ pub(super) struct Bench {
     /// Messages in flight, ordered by arrival time.
     in_flight: BinaryHeap<Reverse<InFlight>>,
     /// The partition that each node is in. All values are equal if the network is whole.
-    sides: Vec<usize>,
+    partitions: Vec<usize>,
     /// Number of messages between nodes, including dropped ones.
     messages: u64,
-    asked: u64,
-    answers: BTreeMap<u64, Value>,
+    last_request_id: u64,
+    responses: BTreeMap<u64, Value>,
 }
 
 /// Arrival time, sequence number, sender, receiver and content.
@@ -66,10 +66,10 @@ impl Bench {
             nodes,
             lines,
             in_flight: BinaryHeap::new(),
-            sides: vec![0; count],
+            partitions: vec![0; count],
             messages: 0,
-            asked: 0,
-            answers: BTreeMap::new(),
+            last_request_id: 0,
+            responses: BTreeMap::new(),
         };
         let names: Vec<String> = (0..count).map(name).collect();
         for at in 0..count {
@@ -84,20 +84,20 @@ impl Bench {
     }
 
     /// Partitions the network. `side` maps a node's index to its partition.
-    pub(super) fn cut(&mut self, side: impl Fn(usize) -> usize) {
-        self.sides = (0..self.nodes.len()).map(side).collect();
+    pub(super) fn partition(&mut self, side: impl Fn(usize) -> usize) {
+        self.partitions = (0..self.nodes.len()).map(side).collect();
     }
 
     pub(super) fn heal(&mut self) {
-        self.cut(|_| 0);
+        self.partition(|_| 0);
     }
 
     /// Sends a request without waiting, and returns its message ID.
     pub(super) fn request(&mut self, at: usize, mut body: Value) -> u64 {
-        self.asked += 1;
-        body["msg_id"] = self.asked.into();
+        self.last_request_id += 1;
+        body["msg_id"] = self.last_request_id.into();
         self.write(at, &json!({"src": "c1", "dest": name(at), "body": body}).to_string());
-        self.asked
+        self.last_request_id
     }
 
     pub(super) fn call(&mut self, at: usize, body: Value) -> Value {
@@ -109,21 +109,21 @@ impl Bench {
     pub(super) fn response(&mut self, number: u64) -> Value {
         let end = Instant::now() + LIMIT;
         loop {
-            if let Some(answer) = self.answers.remove(&number) {
+            if let Some(answer) = self.responses.remove(&number) {
                 return answer;
             }
             assert!(Instant::now() < end, "no response to request {number}");
-            self.carry(Instant::now() + Duration::from_millis(1));
+            self.deliver_until(Instant::now() + Duration::from_millis(1));
         }
     }
 
     /// Delivers messages until the given time.
-    pub(super) fn carry(&mut self, until: Instant) {
+    pub(super) fn deliver_until(&mut self, until: Instant) {
         loop {
             let now = Instant::now();
             while self.in_flight.peek().is_some_and(|Reverse(next)| next.0 <= now) {
                 let Some(Reverse((_, _, from, to, line))) = self.in_flight.pop() else { break };
-                if self.sides[from] == self.sides[to] {
+                if self.partitions[from] == self.partitions[to] {
                     self.write(to, &line);
                 }
             }
@@ -148,7 +148,7 @@ impl Bench {
             self.in_flight.push(Reverse((arrives, self.messages, from, to, line)));
         } else {
             let number = message["body"]["in_reply_to"].as_u64().expect("a reply has in_reply_to");
-            self.answers.insert(number, message["body"].clone());
+            self.responses.insert(number, message["body"].clone());
         }
     }
 

@@ -23,12 +23,12 @@ fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench,
         if operation % 100 == 0 {
             each_second(bench, operation / 100);
         }
-        let at = next(&mut random) as usize % bench.len();
-        let writes = next(&mut random).is_multiple_of(2);
+        let at = next_random(&mut random) as usize % bench.len();
+        let writes = next_random(&mut random).is_multiple_of(2);
         let body =
             if writes { json!({"type": "broadcast", "message": operation}) } else { json!({"type": "read"}) };
         requests.push((bench.request(at, body), writes.then_some(operation)));
-        bench.carry(begun + PAUSE * (operation as u32 + 1));
+        bench.deliver_until(begun + PAUSE * (operation as u32 + 1));
     }
     for (number, message) in &requests {
         let body = bench.response(*number);
@@ -38,7 +38,7 @@ fn load(bench: &mut Bench, seconds: u64, mut each_second: impl FnMut(&mut Bench,
 }
 
 /// A deterministic pseudo-random generator.
-fn next(state: &mut u64) -> u64 {
+fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     *state >> 33
 }
@@ -58,7 +58,7 @@ fn all_read(bench: &mut Bench, is_right: impl Fn(&Value) -> bool) {
                 break;
             }
             assert!(Instant::now() < end, "n{at} did not converge: {read}");
-            bench.carry(Instant::now() + PAUSE);
+            bench.deliver_until(Instant::now() + PAUSE);
         }
     }
 }
@@ -69,7 +69,7 @@ fn topology(bench: &mut Bench) {
         assert_eq!(answer["type"], "topology_ok");
     }
     // Maelstrom sets up clients and faults before the first operation, which gives the nodes time to connect.
-    bench.carry(Instant::now() + Duration::from_secs(1));
+    bench.deliver_until(Instant::now() + Duration::from_secs(1));
 }
 
 #[test]
@@ -77,9 +77,9 @@ fn broadcast_reaches_all_nodes_despite_partitions() {
     let mut bench = Bench::start(25, &[]);
     topology(&mut bench);
     let written = load(&mut bench, 16, |bench, second| match second {
-        2 => bench.cut(|at| at % 2),
+        2 => bench.partition(|at| at % 2),
         8 => bench.heal(),
-        10 => bench.cut(|at| usize::from(at < 8)),
+        10 => bench.partition(|at| usize::from(at < 8)),
         14 => bench.heal(),
         _ => {}
     });
@@ -93,7 +93,7 @@ fn counter_converges_despite_partitions() {
     let mut sum = 0;
     for turn in 0..400 {
         match turn {
-            50 | 250 => bench.cut(|at| usize::from(at == turn / 200)),
+            50 | 250 => bench.partition(|at| usize::from(at == turn / 200)),
             150 | 350 => bench.heal(),
             _ => {}
         }
@@ -101,7 +101,7 @@ fn counter_converges_despite_partitions() {
         let answer = bench.call(turn % 3, json!({"type": "add", "delta": delta}));
         assert_eq!(answer["type"], "add_ok", "{answer}");
         sum += delta;
-        bench.carry(Instant::now() + PAUSE);
+        bench.deliver_until(Instant::now() + PAUSE);
     }
     all_read(&mut bench, |read| read["value"] == sum);
 }
@@ -110,7 +110,7 @@ fn counter_converges_despite_partitions() {
 fn grow_only_set_converges() {
     let mut bench = Bench::start(5, &["--workload", "g-set"]);
     assert_eq!(bench.call(3, json!({"type": "read"}))["value"], json!([]), "before anything was added");
-    bench.cut(|at| usize::from(at < 2));
+    bench.partition(|at| usize::from(at < 2));
     for turn in 0..100 {
         if turn == 60 {
             bench.heal();
@@ -130,7 +130,7 @@ fn echo_and_unique_ids_are_local_and_invalid_requests_fail() {
     let mut bench = Bench::start(3, &[]);
     let echo = bench.call(1, json!({"type": "echo", "echo": {"deep": [1, null]}}));
     assert_eq!(echo["echo"], json!({"deep": [1, null]}));
-    bench.cut(|at| at);
+    bench.partition(|at| at);
     let mut ids = BTreeSet::new();
     for turn in 0..300 {
         let answer = bench.call(turn % 3, json!({"type": "generate"}));

@@ -1,6 +1,6 @@
 //! Compares the OpenAPI description and the metrics with the released ones.
 
-use super::{check_offer, place};
+use super::{check_interface, empty_directory};
 use crate::commands::{Process, begun};
 use crate::support::{node, request};
 use serde_json::{Map, Value};
@@ -11,26 +11,26 @@ use std::io::Read;
 async fn released_routes_and_fields_still_exist() {
     let node = node("described").start().await.expect("start");
     let description = request(&node, "GET", "/api/v1/openapi.json", &[], "").await.json();
-    let mut offered = BTreeSet::new();
+    let mut interface = BTreeSet::new();
     let mut taken = BTreeSet::new();
     let mut given = BTreeSet::new();
     for (path, methods) in object(&description["paths"]) {
         for (method, route) in object(methods) {
-            offer_route(&format!("{} {path}", method.to_uppercase()), route, &mut offered);
-            reach(&description, &route["requestBody"], &mut taken);
-            reach(&description, &route["responses"], &mut given);
+            describe_route(&format!("{} {path}", method.to_uppercase()), route, &mut interface);
+            collect_reachable_types(&description, &route["requestBody"], &mut taken);
+            collect_reachable_types(&description, &route["responses"], &mut given);
         }
     }
     for (name, schema) in object(&description["components"]["schemas"]) {
-        offer_type(name, schema, taken.contains(name), given.contains(name), &mut offered);
+        describe_type(name, schema, taken.contains(name), given.contains(name), &mut interface);
     }
-    check_offer("api.txt", &offered);
+    check_interface("api.txt", &interface);
 }
 
 #[test]
 fn released_metrics_still_exist() {
     // Some metrics need a data directory, and some need the log, which only the binary has.
-    let data = place("measured").display().to_string();
+    let data = empty_directory("measured").display().to_string();
     let node = Process::start("measured", "127.0.0.1:0", &["--insecure", "--data-dir", &data]);
     let request = format!("GET /metrics HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", node.listen());
     let read = || {
@@ -43,7 +43,7 @@ fn released_metrics_still_exist() {
     read();
     let metrics = read();
     let types = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")).map(str::to_owned);
-    check_offer("metrics.txt", &types.collect());
+    check_interface("metrics.txt", &types.collect());
 }
 
 fn object(value: &Value) -> &Map<String, Value> {
@@ -54,78 +54,81 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-fn offer_route(route: &str, described: &Value, offered: &mut BTreeSet<String>) {
-    let mut about_it = |what: String| _ = offered.insert(format!("{route}: {what}"));
+fn describe_route(route: &str, described: &Value, interface: &mut BTreeSet<String>) {
+    let mut record = |what: String| _ = interface.insert(format!("{route}: {what}"));
     for parameter in list(&described["parameters"]) {
         let [name, place] = ["name", "in"].map(|field| parameter[field].as_str().expect("text"));
-        about_it(format!("{name} in the {place}, {}", shape(&parameter["schema"])));
+        record(format!("{name} in the {place}, {}", type_summary(&parameter["schema"])));
         if parameter["required"] == true {
-            about_it(format!("{name} in the {place} needed"));
+            record(format!("{name} in the {place} needed"));
         }
     }
     let body = &described["requestBody"];
     if !body.is_null() {
-        object(&body["content"])
-            .iter()
-            .for_each(|(media, it)| about_it(format!("takes {} as {media}", shape(&it["schema"]))));
+        object(&body["content"]).iter().for_each(|(media, content)| {
+            record(format!("takes {} as {media}", type_summary(&content["schema"])))
+        });
         if body["required"] == true {
-            about_it("body needed".to_owned());
+            record("body needed".to_owned());
         }
     }
     // Error responses are omitted, because all routes use the same format.
     for (code, answer) in object(&described["responses"]).iter().filter(|(code, _)| code.as_str() < "4") {
         match answer["content"].as_object() {
-            None => about_it(format!("answers {code}")),
-            Some(content) => content.iter().for_each(|(media, it)| {
-                about_it(format!("answers {code} with {} as {media}", shape(&it["schema"])))
+            None => record(format!("answers {code}")),
+            Some(content) => content.iter().for_each(|(media, content)| {
+                record(format!("answers {code} with {} as {media}", type_summary(&content["schema"])))
             }),
         }
     }
-    offered.insert(route.to_owned());
+    interface.insert(route.to_owned());
 }
 
 /// Describes a named type. A type in requests must not gain required fields, and a type in responses must not
 /// lose any.
-fn offer_type(
+fn describe_type(
     name: &str,
     schema: &Value,
     in_requests: bool,
     in_responses: bool,
-    offered: &mut BTreeSet<String>,
+    interface: &mut BTreeSet<String>,
 ) {
     assert!(in_requests || in_responses, "no route has {name}");
-    offered.insert(name.to_owned());
-    let mut about_it = |what: String| _ = offered.insert(format!("{name}: {what}"));
+    interface.insert(name.to_owned());
+    let mut record = |what: String| _ = interface.insert(format!("{name}: {what}"));
     let Some(fields) = schema["properties"].as_object() else {
-        let kinds = list(&schema["oneOf"]).map(shape).chain(list(&schema["enum"]).map(Value::to_string));
-        return kinds.for_each(|kind| about_it(format!("may be {kind}")));
+        let kinds =
+            list(&schema["oneOf"]).map(type_summary).chain(list(&schema["enum"]).map(Value::to_string));
+        return kinds.for_each(|kind| record(format!("may be {kind}")));
     };
     for (field, schema) in fields {
-        about_it(format!("{field}, {}", shape(schema)));
-        list(&schema["enum"]).for_each(|value| about_it(format!("{field} may be {value}")));
+        record(format!("{field}, {}", type_summary(schema)));
+        list(&schema["enum"]).for_each(|value| record(format!("{field} may be {value}")));
     }
     for field in list(&schema["required"]).filter_map(Value::as_str) {
         if in_requests {
-            about_it(format!("{field} needed"));
+            record(format!("{field} needed"));
         }
         if in_responses {
-            about_it(format!("{field} always there"));
+            record(format!("{field} always there"));
         }
     }
 }
 
 /// Collects the names of all types that are reachable from a part of the description.
-fn reach(description: &Value, part: &Value, reached: &mut BTreeSet<String>) {
+fn collect_reachable_types(description: &Value, part: &Value, reached: &mut BTreeSet<String>) {
     match part {
         Value::Object(fields) => {
             if let Some(name) = reference(part)
                 && reached.insert(name.to_owned())
             {
-                reach(description, &description["components"]["schemas"][name], reached);
+                collect_reachable_types(description, &description["components"]["schemas"][name], reached);
             }
-            fields.values().for_each(|part| reach(description, part, reached));
+            fields.values().for_each(|part| collect_reachable_types(description, part, reached));
         }
-        Value::Array(parts) => parts.iter().for_each(|part| reach(description, part, reached)),
+        Value::Array(parts) => {
+            parts.iter().for_each(|part| collect_reachable_types(description, part, reached))
+        }
         _ => {}
     }
 }
@@ -135,14 +138,14 @@ fn reference(schema: &Value) -> Option<&str> {
 }
 
 /// Returns a short description of a type.
-fn shape(schema: &Value) -> String {
+fn type_summary(schema: &Value) -> String {
     if let Some(name) = reference(schema) {
         return name.to_owned();
     }
     let kinds = match &schema["type"] {
-        Value::Null if schema["oneOf"].is_array() => list(&schema["oneOf"]).map(shape).collect(),
+        Value::Null if schema["oneOf"].is_array() => list(&schema["oneOf"]).map(type_summary).collect(),
         Value::Null => vec!["anything".to_owned()],
-        Value::String(kind) if kind == "array" => vec![format!("list of {}", shape(&schema["items"]))],
+        Value::String(kind) if kind == "array" => vec![format!("list of {}", type_summary(&schema["items"]))],
         Value::String(kind) if kind == "object" && schema["properties"].is_object() => {
             vec![format!(
                 "object with {}",

@@ -1,51 +1,51 @@
 //! Compares the commands and flags in the help output with the released ones.
 
-use super::check_offer;
+use super::check_interface;
 use crate::commands::succeeds;
 use std::collections::BTreeSet;
 
 #[test]
 fn released_commands_and_flags_still_exist() {
-    let mut offered = BTreeSet::new();
-    offer(&["rumormill"], &mut offered);
-    check_offer("commands.txt", &offered);
+    let mut interface = BTreeSet::new();
+    describe_command(&["rumormill"], &mut interface);
+    check_interface("commands.txt", &interface);
 }
 
 /// Describes a command and its subcommands.
-fn offer(command: &[&str], offered: &mut BTreeSet<String>) {
+fn describe_command(command: &[&str], interface: &mut BTreeSet<String>) {
     let help = succeeds(&[&command[1..], &["--help"]].concat());
     let name = command.join(" ");
-    offered.insert(name.clone());
+    interface.insert(name.clone());
     let mut positions = 1..;
     for (item, about) in items(&help) {
-        let mut about_it = |what: &str| _ = offered.insert(format!("{name}: {what}"));
+        let mut record = |what: &str| _ = interface.insert(format!("{name}: {what}"));
         if item.starts_with('-') {
-            about_it(&item);
+            record(&item);
         } else {
             let plain = item.trim_matches(['<', '>', '[', ']', '.']);
-            about_it(&format!("{plain} is argument {}", positions.next().expect("numbers do not end")));
+            record(&format!("{plain} is argument {}", positions.next().expect("numbers do not end")));
         }
         let flag = item.split(' ').next().expect("a text has a first part");
         // A default that contains spaces is a description, whose wording may change.
-        if let Some(default) = noted(&about, "default").filter(|default| !default.contains(' ')) {
-            about_it(&format!("{flag} is {default} if left out"));
+        if let Some(default) = annotation(&about, "default").filter(|default| !default.contains(' ')) {
+            record(&format!("{flag} is {default} if left out"));
         }
-        if let Some(variable) = noted(&about, "env") {
+        if let Some(variable) = annotation(&about, "env") {
             let variable = variable.split('=').next().expect("a text has a first part");
-            about_it(&format!("{flag} is taken from {variable}"));
+            record(&format!("{flag} is taken from {variable}"));
         }
-        for value in noted(&about, "possible values").into_iter().flat_map(|values| values.split(", ")) {
-            about_it(&format!("{flag} takes {value}"));
+        for value in annotation(&about, "possible values").into_iter().flat_map(|values| values.split(", ")) {
+            record(&format!("{flag} takes {value}"));
         }
     }
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).expect("help shows the usage");
     // A further alternative in a required group is not a new requirement.
     let usage = usage.replace("<KEY|--prefix <PREFIX>|--all>", "<KEY|--prefix <PREFIX>>");
     for needed in usage.split(' ').filter(|word| word.starts_with(['<', '-'])) {
-        offered.insert(format!("{name}: {needed} needed"));
+        interface.insert(format!("{name}: {needed} needed"));
     }
     for below in subcommands(&help) {
-        offer(&[command, &[below]].concat(), offered);
+        describe_command(&[command, &[below]].concat(), interface);
     }
 }
 
@@ -70,7 +70,7 @@ fn items(help: &str) -> Vec<(String, String)> {
 }
 
 /// Returns the text of an annotation such as `[default: text]`.
-fn noted<'a>(about: &'a str, what: &str) -> Option<&'a str> {
+fn annotation<'a>(about: &'a str, what: &str) -> Option<&'a str> {
     let (_, rest) = about.split_once(&format!("[{what}: "))?;
     rest.split_once(']').map(|(noted, _)| noted)
 }

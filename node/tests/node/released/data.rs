@@ -1,7 +1,7 @@
 //! Files written by released versions must remain usable: data directories, backups, configuration, templates, the state
 //! file of `watch`, the history, saved instances, and scenarios.
 
-use super::{folder, place};
+use super::{empty_directory, folder};
 use crate::commands::{Process, Running, rumormill, succeeds, until, value};
 use crate::support::request;
 use flate2::read::GzDecoder;
@@ -57,7 +57,7 @@ fn permanent<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
 
 /// Unpacks a release's data directory into a new directory that is named after `test`.
 fn data_directory(version: &str, test: &str) -> PathBuf {
-    let path = place(&format!("{test}-{version}"));
+    let path = empty_directory(&format!("{test}-{version}"));
     let packed = File::open(fixture(&format!("{version}/state.redb.gz"))).expect("the data file exists");
     let mut file = File::create(path.join("state.redb")).expect("failed to create the data file");
     std::io::copy(&mut GzDecoder::new(packed), &mut file).expect("failed to unpack the data file");
@@ -132,7 +132,7 @@ fn released_backups_are_restored() {
             }
             format!("{line}\n")
         });
-        let file = place(&format!("backup-{version}")).join("backup.jsonl");
+        let file = empty_directory(&format!("backup-{version}")).join("backup.jsonl");
         fs::write(&file, lines.collect::<String>()).expect("failed to write the backup");
 
         let node = Process::start("new", "127.0.0.1:0", &[]);
@@ -170,7 +170,7 @@ fn released_configuration_and_template_render_the_same_output() {
 fn watch_resumes_from_released_state_file() {
     for version in CONFIGURED {
         let node = configured_node(version, "watched");
-        let directory = place(&format!("watch-{version}"));
+        let directory = empty_directory(&format!("watch-{version}"));
         fs::copy(fixture(&format!("{version}/watch-state")), directory.join("state"))
             .expect("failed to copy the state file");
         // The command runs for one key at a time in key order, so it would run for the recorded keys before this one.

@@ -19,7 +19,7 @@ fn folder() -> PathBuf {
 }
 
 /// Creates an empty directory.
-fn place(name: &str) -> PathBuf {
+fn empty_directory(name: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("released").join(name);
     let _ = std::fs::remove_dir_all(&path);
     std::fs::create_dir_all(&path).expect("failed to create the directory");
@@ -32,22 +32,22 @@ fn place(name: &str) -> PathBuf {
 /// If the environment variable `RELEASE` is set and the comparison passes, the file is replaced with the
 /// current interface.
 #[track_caller]
-fn check_offer(list: &str, offered: &BTreeSet<String>) {
+fn check_interface(list: &str, interface: &BTreeSet<String>) {
     let file = folder().join(list);
     let released = std::fs::read_to_string(&file).expect("failed to read the list");
     let released: BTreeSet<&str> = released.lines().collect();
     assert!(released.len() > 30, "{list} contains only {released:?}");
-    let is_gone = |line: &&&str| !line.ends_with(NEEDED) && !offered.contains(**line);
+    let is_gone = |line: &&&str| !line.ends_with(NEEDED) && !interface.contains(**line);
     let gone: Vec<_> = released.iter().filter(is_gone).collect();
     let is_new_need = |line: &&String| {
         let of_old = line.split_once(": ").is_some_and(|(about, _)| released.contains(about));
         line.ends_with(NEEDED) && of_old && !released.contains(line.as_str())
     };
-    let new_needs: Vec<_> = offered.iter().filter(is_new_need).collect();
+    let new_needs: Vec<_> = interface.iter().filter(is_new_need).collect();
     assert!(gone.is_empty(), "released items were removed or changed: {gone:#?}");
     assert!(new_needs.is_empty(), "released items have new required inputs: {new_needs:#?}");
     if std::env::var_os("RELEASE").is_some() {
-        let lines: String = offered.iter().map(|line| format!("{line}\n")).collect();
+        let lines: String = interface.iter().map(|line| format!("{line}\n")).collect();
         std::fs::write(&file, lines).expect("failed to write the list");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Behaviour::{Healthy, NoHeartbeats, Rejecting, Unconfirmed};
 use super::{Consumer, KEY, SERVICE, new_request, offer, participant_states, prepare, start, wait_for_state};
-use crate::checks::{Site, allowing};
+use crate::checks::{Site, node_with_check_network};
 use crate::commands::data_directory;
 use crate::support::{all_read, cluster, metric, node, request, until};
 use rumormill_api::history::PrefixRollback;
@@ -99,7 +99,7 @@ async fn old_health_does_not_pass_and_a_brief_failure_ends_the_rollout() {
 #[tokio::test]
 async fn check_that_fails_below_its_threshold_does_not_pass() {
     let site = Site::start(200);
-    let node = allowing("client").start().await.expect("start");
+    let node = node_with_check_network("client").start().await.expect("start");
     prepare(slice::from_ref(&node)).await;
     let check = json!({ "http": site.url(), "interval_ms": 1_000, "failures": 1_000 });
     let body = json!({ "name": SERVICE, "checks": [check] }).to_string();

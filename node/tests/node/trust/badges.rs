@@ -25,7 +25,7 @@ pub(super) fn name(badge: &str) -> NodeId {
 }
 
 /// Connects like a browser client with a write token and `badge`, and sends a handshake as `name`.
-async fn greet(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generation: u64) -> Socket {
+async fn connect_as(node: &NodeHandle, key: &Key, badge: &str, name: NodeId, generation: u64) -> Socket {
     let offered = format!("{}, {}, {badge}", Codec::Postcard.subprotocol(), token(key, Role::Write));
     let page = [("origin", "http://127.0.0.1")];
     let mut socket =
@@ -52,7 +52,7 @@ pub(super) async fn send_handshake(socket: &mut Socket, name: NodeId, generation
             .await;
 }
 
-async fn linked(node: &NodeHandle, name: &NodeId) -> MemberView {
+async fn wait_for_link(node: &NodeHandle, name: &NodeId) -> MemberView {
     until(&format!("{name} to be linked"), async || {
         node.members().await.ok()?.into_iter().find(|member| member.id == *name && member.linked)
     })
@@ -67,23 +67,23 @@ async fn browser_client_cannot_take_another_clients_name() {
     let other = badge(&node, &key).await;
     let victim = name(&first);
     let own = name(&other);
-    let _page = greet(&node, &key, &first, victim.clone(), 1).await;
-    linked(&node, &victim).await;
+    let _page = connect_as(&node, &key, &first, victim.clone(), 1).await;
+    wait_for_link(&node, &victim).await;
 
-    let mut impostor = greet(&node, &key, &other, victim.clone(), 2).await;
+    let mut impostor = connect_as(&node, &key, &other, victim.clone(), 2).await;
     let (code, why) = impostor.closed().await;
     assert!(code == NAME_TAKEN, "{code}: {why}");
     assert!(why.contains(own.as_str()), "{code}: {why}");
     let mixed = other.replace(own.as_str(), victim.as_str());
     for shown in [&mixed, victim.as_str()] {
-        let (code, why) = greet(&node, &key, shown, victim.clone(), 2).await.closed().await;
+        let (code, why) = connect_as(&node, &key, shown, victim.clone(), 2).await.closed().await;
         assert!(code == NAME_TAKEN, "{code}: {why}");
         assert!(why.contains("badge"), "{code}: {why}");
     }
-    assert_eq!(linked(&node, &victim).await.generation, Generation(1));
-    let _page = greet(&node, &key, &first, victim.clone(), 2).await;
+    assert_eq!(wait_for_link(&node, &victim).await.generation, Generation(1));
+    let _page = connect_as(&node, &key, &first, victim.clone(), 2).await;
     until("the client to reconnect with a new generation", async || {
-        (linked(&node, &victim).await.generation == Generation(2)).then_some(())
+        (wait_for_link(&node, &victim).await.generation == Generation(2)).then_some(())
     })
     .await;
 }
@@ -95,7 +95,7 @@ async fn badge_is_valid_while_any_signing_key_is_active() {
     let node = start("asked", &old).await;
     let stranger = start("stranger", &new).await;
     let foreign = badge(&stranger, &new).await;
-    let (code, why) = greet(&node, &old, &foreign, name(&foreign), 1).await.closed().await;
+    let (code, why) = connect_as(&node, &old, &foreign, name(&foreign), 1).await.closed().await;
     assert!(code == NAME_TAKEN, "{code}: {why}");
     assert!(why.contains("badge"), "{code}: {why}");
 
@@ -103,13 +103,13 @@ async fn badge_is_valid_while_any_signing_key_is_active() {
     node.exchange_keys(&keys(&[&new, &old])).await.expect("the node has a key");
     let during = badge(&node, &new).await;
     for badge in [&before, &during] {
-        let _page = greet(&node, &new, badge, name(badge), 1).await;
-        linked(&node, &name(badge)).await;
+        let _page = connect_as(&node, &new, badge, name(badge), 1).await;
+        wait_for_link(&node, &name(badge)).await;
     }
     node.exchange_keys(&keys(&[&new])).await.expect("the node has a key");
-    let _page = greet(&node, &new, &during, name(&during), 2).await;
-    linked(&node, &name(&during)).await;
-    let (code, _) = greet(&node, &new, &before, name(&before), 2).await.closed().await;
+    let _page = connect_as(&node, &new, &during, name(&during), 2).await;
+    wait_for_link(&node, &name(&during)).await;
+    let (code, _) = connect_as(&node, &new, &before, name(&before), 2).await.closed().await;
     assert_eq!(code, NAME_TAKEN);
 }
 
@@ -119,8 +119,8 @@ async fn browser_client_has_smaller_frame_limit() {
     let key = Key::random();
     let node = start("asked", &key).await;
     let badge = badge(&node, &key).await;
-    let mut page = greet(&node, &key, &badge, name(&badge), 1).await;
-    linked(&node, &name(&badge)).await;
+    let mut page = connect_as(&node, &key, &badge, name(&badge), 1).await;
+    wait_for_link(&node, &name(&badge)).await;
     let sending = futures_util::SinkExt::send(&mut page.0, Message::Binary(vec![0; 2 << 20].into()));
     // The node may close the socket before the send completes.
     let _ = sending.await;

@@ -29,7 +29,7 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     /// The intermediate certificates, in PEM format.
-    between: String,
+    intermediates_pem: String,
     folder: PathBuf,
 }
 
@@ -58,7 +58,7 @@ impl Authority {
         fs::create_dir_all(&folder).expect("a directory for the test");
         let issuer = CertifiedIssuer::self_signed(authority(), new_key()).expect("a CA");
         fs::write(folder.join("ca.pem"), pem("CERTIFICATE", issuer.der())).expect("a file for the test");
-        Self { issuer, between: String::new(), folder }
+        Self { issuer, intermediates_pem: String::new(), folder }
     }
 
     /// Returns an intermediate CA that this one has signed. It uses the same directory.
@@ -66,7 +66,7 @@ impl Authority {
         let mut params = authority();
         params.distinguished_name.push(DnType::OrganizationName, "below it");
         let issuer = CertifiedIssuer::signed_by(params, new_key(), &self.issuer).expect("a CA below it");
-        Self { between: pem("CERTIFICATE", issuer.der()), issuer, folder: self.folder.clone() }
+        Self { intermediates_pem: pem("CERTIFICATE", issuer.der()), issuer, folder: self.folder.clone() }
     }
 
     /// Writes a certificate for `localhost` and its key, and returns their paths. `ends` is the expiry time
@@ -79,7 +79,7 @@ impl Authority {
         let pair = new_key();
         let signed = params.signed_by(&pair, &self.issuer).expect("a certificate");
         let files = self.files(name);
-        fs::write(&files.cert, pem("CERTIFICATE", signed.der()) + &self.between)
+        fs::write(&files.cert, pem("CERTIFICATE", signed.der()) + &self.intermediates_pem)
             .expect("a file for the test");
         fs::write(&files.key, pem("PRIVATE KEY", &pair.serialize_der())).expect("a file for the test");
         files
@@ -99,7 +99,7 @@ pub(crate) fn in_days(days: u32) -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970") + DAY * days
 }
 
-async fn certified(name: &str, key: &Key, files: CertificateFiles) -> NodeHandle {
+async fn node_with_certificate(name: &str, key: &Key, files: CertificateFiles) -> NodeHandle {
     node(name).keys(key.clone()).certificate(files).start().await.expect("the node starts")
 }
 
@@ -121,7 +121,7 @@ async fn ca_requires_certificate_in_addition_to_key() {
     let ca = Authority::new("needed");
     let other_ca = Authority::new("other");
     let key = Key::random();
-    let first = certified("first", &key, ca.sign("first", in_days(90))).await;
+    let first = node_with_certificate("first", &key, ca.sign("first", in_days(90))).await;
     let join = |name: &str| node(name).keys(key.clone()).join(first.url());
     let refused = async |builder: NodeBuilder| {
         let stranger = builder.start().await.expect("the node starts");
@@ -159,7 +159,7 @@ async fn expired_certificate_does_not_stop_cluster() {
     let ca = Authority::new("ended");
     let key = Key::random();
     let long_ago = DAY * 365 * 25;
-    let first = certified("first", &key, ca.sign("first", long_ago)).await;
+    let first = node_with_certificate("first", &key, ca.sign("first", long_ago)).await;
     let second = node("second").keys(key.clone()).join(first.url());
     let second = second.certificate(ca.intermediate().sign("second", long_ago)).start().await;
     let nodes = [first, second.expect("the node starts")];
@@ -182,7 +182,7 @@ async fn expired_certificate_does_not_stop_cluster() {
 async fn api_clients_need_no_certificate_and_can_verify_the_node() {
     let ca = Authority::new("people");
     let key = Key::random();
-    let node = certified("checked", &key, ca.sign("checked", in_days(90))).await;
+    let node = node_with_certificate("checked", &key, ca.sign("checked", in_days(90))).await;
     // Verify the certificate like a browser or `curl --cacert`.
     let tls = checked_connector(ca.issuer.der());
     let mut stream = connect(&tls, node.local_addr()).await.expect("the certificate is valid");
@@ -216,7 +216,7 @@ async fn api_clients_need_no_certificate_and_can_verify_the_node() {
 }
 
 /// Returns the certificate that a node presents.
-async fn shown(to: SocketAddr) -> CertificateDer<'static> {
+async fn presented_certificate(to: SocketAddr) -> CertificateDer<'static> {
     let stream = connect(&connector(&TLS13), to).await.expect("the TLS handshake succeeds");
     stream.get_ref().1.peer_certificates().expect("a certificate is presented")[0].clone().into_owned()
 }
@@ -226,24 +226,24 @@ async fn valid_certificate_is_reloaded_and_invalid_one_is_ignored() {
     let ca = Authority::new("renewed");
     let key = Key::random();
     let files = CertificateFiles { look_every: Duration::from_millis(10), ..ca.sign("first", in_days(1)) };
-    let first = certified("first", &key, files.clone()).await;
-    let old = shown(first.local_addr()).await;
+    let first = node_with_certificate("first", &key, files.clone()).await;
+    let old = presented_certificate(first.local_addr()).await;
     // A new certificate without its matching key is ignored.
     let new = ca.sign("new", in_days(90));
     fs::copy(&new.cert, &files.cert).expect("the test owns both files");
     for _ in 0..10 {
-        assert_eq!(shown(first.local_addr()).await, old);
+        assert_eq!(presented_certificate(first.local_addr()).await, old);
     }
     fs::copy(&new.key, &files.key).expect("the test owns both files");
-    let renewed = async { while shown(first.local_addr()).await == old {} };
+    let renewed = async { while presented_certificate(first.local_addr()).await == old {} };
     timeout(LIMIT, renewed).await.expect("the node reloads the certificate");
     let second = node("second").keys(key.clone()).join(first.url()).certificate(new).start().await;
     holds(&first, second.expect("the node starts").id(), Status::Alive).await;
-    let renewed = shown(first.local_addr()).await;
+    let renewed = presented_certificate(first.local_addr()).await;
     fs::remove_file(&files.cert).expect("the test owns the file");
     for _ in 0..10 {
         sleep(files.look_every).await;
-        assert_eq!(shown(first.local_addr()).await, renewed);
+        assert_eq!(presented_certificate(first.local_addr()).await, renewed);
     }
 }
 

@@ -55,7 +55,7 @@ const CONSUL_WRITES: [[&str; 3]; 9] = [
 ];
 
 /// A connection on which a request has been started.
-struct Pending {
+struct PendingRequest {
     label: String,
     connection: Connection,
     /// The part of the request that is sent after the token has become invalid.
@@ -63,15 +63,15 @@ struct Pending {
 }
 
 /// A client with one connection for each route and socket. Its methods return `None` if the token is rejected.
-struct Walker<'a> {
+struct RouteWalker<'a> {
     server: &'a Server,
     token: &'a str,
-    pending: Vec<Pending>,
+    pending: Vec<PendingRequest>,
 }
 
-impl Walker<'_> {
-    async fn open_all(server: &Server, token: &str) -> Option<Vec<Pending>> {
-        let mut walker = Walker { server, token, pending: Vec::new() };
+impl RouteWalker<'_> {
+    async fn open_all(server: &Server, token: &str) -> Option<Vec<PendingRequest>> {
+        let mut walker = RouteWalker { server, token, pending: Vec::new() };
         walker.open_native_routes().await?;
         walker.open_consul_routes().await?;
         walker.open_sockets().await?;
@@ -118,7 +118,7 @@ impl Walker<'_> {
             let head = connection.get(&path, self.token).await;
             let path = format!("{path}&index={}", head.header("x-consul-index")?);
             connection.send(&(request_start("GET", &path, self.token) + "\r\n")).await;
-            self.keep(&path, connection, "");
+            self.add_pending(&path, connection, "");
         }
         for path in CONSUL_READS {
             self.open("GET", &format!("/v1/{path}"), "").await?;
@@ -140,12 +140,12 @@ impl Walker<'_> {
         let offered = format!("{}, {}, {badge}", Codec::Postcard.subprotocol(), self.token);
         let mut member = Socket::try_connect(node, "/gossip", &offered, &[]).await.ok()?;
         badges::send_handshake(&mut member, badges::name(&badge), 1).await;
-        self.keep("/gossip", Connection(member.0.into_inner()), "");
+        self.add_pending("/gossip", Connection(member.0.into_inner()), "");
         let observer = observe(node, self.token).await?;
-        self.keep("/observe", Connection(observer.0.into_inner()), "");
+        self.add_pending("/observe", Connection(observer.0.into_inner()), "");
         for path in watch_socket::PATHS {
             let watch = watch_socket::open_with_token(node, path, self.token).await.ok()?;
-            self.keep(&format!("WebSocket {path}"), Connection(watch.0.into_inner()), "");
+            self.add_pending(&format!("WebSocket {path}"), Connection(watch.0.into_inner()), "");
         }
         Some(())
     }
@@ -167,7 +167,7 @@ impl Walker<'_> {
             connection.head().await;
             body
         };
-        self.keep(&format!("{method} {path}"), connection, rest);
+        self.add_pending(&format!("{method} {path}"), connection, rest);
         Some(())
     }
 
@@ -179,8 +179,8 @@ impl Walker<'_> {
         (head.status() == Some(200)).then_some(connection)
     }
 
-    fn keep(&mut self, label: &str, connection: Connection, rest: &str) {
-        self.pending.push(Pending { label: label.to_owned(), connection, rest: rest.to_owned() });
+    fn add_pending(&mut self, label: &str, connection: Connection, rest: &str) {
+        self.pending.push(PendingRequest { label: label.to_owned(), connection, rest: rest.to_owned() });
     }
 }
 
@@ -194,11 +194,11 @@ async fn start_with_large_store() -> Server {
 }
 
 /// Makes a write, and checks that all connections close without delivering it or changing anything.
-async fn check_all_close(server: &Server, pending: Vec<Pending>) {
+async fn check_all_close(server: &Server, pending: Vec<PendingRequest>) {
     assert!(pending.len() > 70, "only {} routes were found", pending.len());
     server.node.set(LATER, LATER).await.expect("set");
     server.node.publish(Service::new(LATER)).await.expect("a valid service");
-    let find_fault = async |mut pending: Pending| {
+    let find_fault = async |mut pending: PendingRequest| {
         pending.connection.send(&pending.rest).await;
         match pending.connection.read_until_closed().await {
             None => Some(format!("{} stayed open", pending.label)),
@@ -224,7 +224,7 @@ async fn revoke(server: &Server, token: &str) {
 async fn revocation_closes_every_route_and_socket() {
     let server = start_with_large_store().await;
     let token = server.keys.token(CLUSTER, Role::Admin, HOUR);
-    let pending = Walker::open_all(&server, &token).await.expect("the token is valid");
+    let pending = RouteWalker::open_all(&server, &token).await.expect("the token is valid");
     revoke(&server, &token).await;
     check_all_close(&server, pending).await;
 }
@@ -235,7 +235,7 @@ async fn expiry_closes_every_route_and_socket() {
     // On a busy machine, the token can expire before all connections are open.
     for lifetime_s in [4, 12, 36, 108] {
         let token = server.keys.token(CLUSTER, Role::Admin, Duration::from_secs(lifetime_s));
-        let Some(pending) = Walker::open_all(&server, &token).await else { continue };
+        let Some(pending) = RouteWalker::open_all(&server, &token).await else { continue };
         let expiry_s = token.split('.').nth(4).expect("an expiry time").parse().expect("a number");
         let expiry = UNIX_EPOCH + Duration::from_secs(expiry_s);
         while let Ok(remaining) = expiry.duration_since(SystemTime::now()) {

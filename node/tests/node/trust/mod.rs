@@ -29,7 +29,7 @@ use rustls::version::{TLS12, TLS13};
 use serde_json::json;
 use std::io;
 use std::time::Duration;
-use tls::{acceptor, connect, connector, head, header, listen, middle};
+use tls::{acceptor, connect, connector, head, header, listen, recording_proxy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite;
@@ -164,7 +164,7 @@ async fn removing_a_key_closes_its_connections() {
 async fn man_in_the_middle_gets_no_link_or_names() {
     let key = Key::random();
     let target = start("target", &key).await;
-    let (address, captured) = middle(target.local_addr(), true).await;
+    let (address, captured) = recording_proxy(target.local_addr(), true).await;
     let caller =
         node("caller").keys(key.clone()).join(address.to_string()).start().await.expect("the node starts");
     until("two attempts through the proxy", async || {
@@ -182,7 +182,7 @@ async fn man_in_the_middle_gets_no_link_or_names() {
     }
 
     // Control: a TCP proxy that does not terminate TLS is harmless.
-    let (address, captured) = middle(target.local_addr(), false).await;
+    let (address, captured) = recording_proxy(target.local_addr(), false).await;
     let caller = node("proxied").keys(key).join(address.to_string()).start().await.expect("the node starts");
     holds(&target, caller.id(), Status::Alive).await;
     assert!(captured.lock().expect("the lock is not poisoned")[0].starts_with(&[22, 3]), "it was TLS");

@@ -33,7 +33,7 @@ pub(super) async fn observe(node: &NodeHandle, pass: &str) -> Option<Socket> {
 }
 
 /// Returns the documented role for each route. Every new route must be added here.
-fn needed(method: &str, path: &str) -> Option<Role> {
+fn required_role(method: &str, path: &str) -> Option<Role> {
     Some(match (method, path) {
         ("GET", "/" | "/index.html" | "/api/v1/openapi.json") => return None,
         ("GET", "/metrics") => Role::Metrics,
@@ -89,7 +89,7 @@ async fn each_route_requires_its_documented_role() {
             check_problem(&wrong_method, 403, "no-key", "--key-file");
             continue;
         }
-        let needed = needed(&method, &path);
+        let needed = required_role(&method, &path);
         for role in Role::ALL {
             let answer = request_with(&node, &token(&key, role), &method, &path, body).await;
             if needed.is_some_and(|needed| role < needed) {
@@ -149,7 +149,10 @@ async fn observer_role_applies_to_local_and_proxied_commands() {
         ] {
             socket.text(&serde_json::to_string(&Request { id, command }).expect("it encodes")).await;
             let answer = |message: &Value| {
-                message["answer"].get("reply").filter(|_| message["answer"]["id"] == id).cloned()
+                if message["answer"]["id"] != id {
+                    return None;
+                }
+                message["answer"].get("reply").cloned()
             };
             let reply: Reply = serde_json::from_value(socket.json_where(answer).await).expect("a reply");
             let refused = matches!(&reply, Reply::Refused(why) if why.contains("role"));

@@ -146,7 +146,7 @@ enum Expected {
 }
 
 /// A route that is added later must refuse scoped tokens, unless it is also added here.
-fn expected(method: &str, route: &str) -> Expected {
+fn expected_access(method: &str, route: &str) -> Expected {
     match (method, route) {
         ("GET", "keys/{key}") => Expected::Keyed("app/a", ""),
         ("PUT", "keys/{key}") => Expected::Keyed("app%2Fnew", r#"{"value": 1}"#),
@@ -195,7 +195,7 @@ async fn every_documented_route_enforces_the_scope() {
         let route = path.strip_prefix("/api/v1/").expect("the base path");
         for method in methods.as_object().expect("methods").keys().map(|method| method.to_uppercase()) {
             walked += 1;
-            match expected(&method, route) {
+            match expected_access(&method, route) {
                 Expected::Keyed(key, body) => {
                     let response = fixture.send(&method, &fill(path, key), &[], body).await;
                     assert_eq!(response.status, 200, "{method} {path}: {response:?}");
@@ -365,7 +365,9 @@ async fn observer_reads_and_writes_only_the_scope() {
     fixture.nodes[0].set("web/later", 1).await.expect("set");
     for part in ["/update/entries", "/trace/records", "/trace/facts"] {
         observer
-            .find(|message| message.pointer(part).is_some_and(|it| it.to_string().contains("web/later")))
+            .find(|message| {
+                message.pointer(part).is_some_and(|field| field.to_string().contains("web/later"))
+            })
             .await;
     }
 
@@ -459,7 +461,10 @@ async fn scoped_token_cannot_join_as_a_browser_client() {
             Socket::try_connect(&fixture.nodes[0], "/gossip", &offered, &[("origin", origin)]).await.map(drop)
         };
         let refused = join(&fixture.token).await;
-        assert!(matches!(&refused, Err(tungstenite::Error::Http(it)) if it.status() == 403), "{refused:?}");
+        assert!(
+            matches!(&refused, Err(tungstenite::Error::Http(field)) if field.status() == 403),
+            "{refused:?}"
+        );
         join(&named).await.expect("a name alone does not limit a token");
     }
 }

@@ -134,7 +134,7 @@ pub(super) type Captured = Arc<Mutex<Vec<Vec<u8>>>>;
 
 /// Starts a recording proxy in front of `node`, which runs until the test ends. If `ends_tls` is set, it
 /// terminates TLS on both sides.
-pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Captured) {
+pub(super) async fn recording_proxy(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Captured) {
     let (listener, address) = listen().await;
     let captured = Captured::default();
     let written = captured.clone();
@@ -148,9 +148,9 @@ pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Cap
             tokio::spawn(async move {
                 if ends_tls {
                     let here: server::TlsStream<_> = acceptor.accept(stream).await?;
-                    pass(here, connect(&connector, node).await?, written).await
+                    forward(here, connect(&connector, node).await?, written).await
                 } else {
-                    pass(stream, TcpStream::connect(node).await?, written).await
+                    forward(stream, TcpStream::connect(node).await?, written).await
                 }
             });
         }
@@ -158,7 +158,7 @@ pub(super) async fn middle(node: SocketAddr, ends_tls: bool) -> (SocketAddr, Cap
     (address, captured)
 }
 
-async fn pass(
+async fn forward(
     here: impl AsyncRead + AsyncWrite,
     there: impl AsyncRead + AsyncWrite,
     captured: Captured,

@@ -39,7 +39,7 @@ impl Drop for TempDir {
 
 /// Installs `trunk 1.2.3` from a server that handles the connection with `answer`. Returns the error message
 /// and the content of the installed script.
-fn take(
+fn install_from_archive(
     place: &TempDir,
     sha256: &str,
     answer: impl FnOnce(TcpStream) + Send + 'static,
@@ -52,11 +52,11 @@ fn take(
         request.take_while(|line| !line.is_empty()).for_each(drop);
         answer(stream);
     });
-    let limits = Limits { connect: 5, slow: 1, total: 20 };
+    let limits = Limits { connect: 5, slow_transfer_s: 1, total: 20 };
     let archive = Archive { url, sha256: sha256.to_owned(), limits };
     let root = place.0.join("root");
     let tool = Tool { program: "trunk", version: "1.2.3", package: &[], root: &root };
-    let taken = tool.take(&archive, &place.0.join("fetched"));
+    let taken = tool.install_from_archive(&archive, &place.0.join("fetched"));
     server.join().unwrap();
     let error = taken.err().map(|error| format!("{error:#}")).unwrap_or_default();
     assert!(!error.contains('\n'), "the reason is one line: {error}");
@@ -82,7 +82,9 @@ fn check_refused(taken: (String, Option<String>), reason: &str) {
 fn valid_archive_is_installed() {
     let place = TempDir::new("good");
     let bytes = place.pack("1.2.3");
-    let taken = take(&place, &sha256(&bytes), move |stream| send(stream, "200 OK", bytes.len(), &bytes));
+    let taken = install_from_archive(&place, &sha256(&bytes), move |stream| {
+        send(stream, "200 OK", bytes.len(), &bytes)
+    });
     assert_eq!(taken, (String::new(), Some("#!/bin/sh\necho trunk 1.2.3\n".to_owned())));
 }
 
@@ -91,7 +93,8 @@ fn archive_with_wrong_checksum_is_rejected() {
     let place = TempDir::new("checksum");
     let bytes = place.pack("1.2.3");
     let other = sha256(b"other");
-    let taken = take(&place, &other, move |stream| send(stream, "200 OK", bytes.len(), &bytes));
+    let taken =
+        install_from_archive(&place, &other, move |stream| send(stream, "200 OK", bytes.len(), &bytes));
     check_refused(taken, &format!("instead of {other}"));
 }
 
@@ -99,7 +102,9 @@ fn archive_with_wrong_checksum_is_rejected() {
 fn archive_with_wrong_version_is_rejected() {
     let place = TempDir::new("version");
     let bytes = place.pack("1.2.4");
-    let taken = take(&place, &sha256(&bytes), move |stream| send(stream, "200 OK", bytes.len(), &bytes));
+    let taken = install_from_archive(&place, &sha256(&bytes), move |stream| {
+        send(stream, "200 OK", bytes.len(), &bytes)
+    });
     check_refused(taken, "has the wrong version");
 }
 
@@ -107,14 +112,14 @@ fn archive_with_wrong_version_is_rejected() {
 fn download_from_unresponsive_server_times_out() {
     let place = TempDir::new("silent");
     // The server keeps the connection open until the client closes it.
-    let taken = take(&place, "", |stream| BufReader::new(stream).lines().for_each(drop));
+    let taken = install_from_archive(&place, "", |stream| BufReader::new(stream).lines().for_each(drop));
     check_refused(taken, "cannot be fetched: curl: (28)");
 }
 
 #[test]
 fn missing_archive_is_reported() {
     let place = TempDir::new("missing");
-    let taken = take(&place, "", |stream| send(stream, "404 Not Found", 0, b""));
+    let taken = install_from_archive(&place, "", |stream| send(stream, "404 Not Found", 0, b""));
     check_refused(taken, "404");
 }
 
@@ -124,7 +129,9 @@ fn truncated_download_is_rejected() {
     let bytes = place.pack("1.2.3");
     // The checksum matches the truncated body, so only the truncation can cause the failure.
     let half = bytes[..bytes.len() / 2].to_vec();
-    let taken = take(&place, &sha256(&half), move |stream| send(stream, "200 OK", bytes.len(), &half));
+    let taken = install_from_archive(&place, &sha256(&half), move |stream| {
+        send(stream, "200 OK", bytes.len(), &half)
+    });
     check_refused(taken, "cannot be fetched: curl: (18)");
 }
 

@@ -61,7 +61,7 @@ async fn replay(agent: &Agent, script: &str) {
         let (subject, body) = rest.split_once(' ').unwrap_or((rest, ""));
         if verb == "EXPECT" {
             let statuses: Value = serde_json::from_str(body).expect("a list of statuses");
-            agent.lists(&format!("health/checks/{subject}"), "/Status", statuses).await;
+            agent.wait_for_field(&format!("health/checks/{subject}"), "/Status", statuses).await;
         } else {
             agent.write(verb, subject, body).await;
         }
