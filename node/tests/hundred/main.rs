@@ -2,7 +2,7 @@
 //! tenth of the nodes, and a partition into two halves.
 //!
 //! The tests wait for conditions instead of fixed times, and run one at a time. Release builds use 100 nodes.
-//! Debug builds use 50, because 100 would overload two cores.
+//! Debug builds use 30, which keeps the tests short on two cores.
 
 use rumormill_core::{NodeId, Status};
 use rumormill_node::{Faults, Node, NodeHandle, rlimit};
@@ -15,13 +15,13 @@ use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-const NODES: usize = if cfg!(debug_assertions) { 50 } else { 100 };
+const NODES: usize = if cfg!(debug_assertions) { 30 } else { 100 };
 
 /// Number of nodes that write, leave or fail.
 const TENTH: usize = NODES / 10;
 
 /// Number of nodes that join concurrently. Each batch completes before the next starts.
-const JOIN_AT_ONCE: usize = 25;
+const JOIN_AT_ONCE: usize = if cfg!(debug_assertions) { 15 } else { 25 };
 
 /// Time limit for a condition. It is generous because the machine may be compiling at the same time.
 const LIMIT: Duration = Duration::from_secs(120);

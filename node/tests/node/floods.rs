@@ -1,6 +1,6 @@
 //! Tests that connection floods and slow clients do not lock out other clients.
 
-use crate::support::{CLUSTER, LIMIT, holds, node, request, until};
+use crate::support::{CLUSTER, LIMIT, holds, node, request, skip_seconds, until};
 use rumormill_api::Role;
 use rumormill_core::Status;
 use rumormill_node::http::{CONNECTIONS_MAX, STRANGERS_MAX};
@@ -57,6 +57,9 @@ async fn incomplete_request_body_times_out() {
     let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
     let head = "PUT /api/v1/keys/k HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n{";
     stream.write_all(head.as_bytes()).await.expect("the peer reads");
+    // When a later request has completed, the node is waiting for the body.
+    request(&node, "GET", "/healthz", &[], "").await;
+    skip_seconds(15).await;
     let mut answer = vec![0; 12];
     timeout(LIMIT, stream.read_exact(&mut answer)).await.expect("a response in time").expect("a response");
     assert_eq!(answer, b"HTTP/1.1 408");

@@ -3,6 +3,7 @@
 use crate::support::{all_equal, all_read, check_problem, cluster, node, request, until};
 use rumormill_node::history::{HistoryError, KeyRollback, PrefixRollback, VersionState};
 use rumormill_node::{Faults, NodeHandle};
+use rumormill_testkit::testing::is_nightly;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -87,10 +88,10 @@ async fn value_that_lost_a_conflict_is_listed_and_can_be_restored() {
 
 #[tokio::test]
 async fn deleted_prefix_is_restored_from_another_node_after_all_nodes_restart() {
-    const KEYS: usize = 10_000;
+    let key_count = if is_nightly() { 10_000 } else { 1_500 };
     let directory = directory("prefix");
     let nodes = start_all(["a", "b", "c"], &directory).await;
-    for number in 0..KEYS {
+    for number in 0..key_count {
         nodes[0].set(&format!("app/{number}"), number).await.expect("set");
     }
     nodes[0].set("apple", 1).await.expect("set");
@@ -108,10 +109,10 @@ async fn deleted_prefix_is_restored_from_another_node_after_all_nodes_restart() 
 
     let nodes = start_all(["a", "b", "c"], &directory).await;
     let done = nodes[2].rollback_prefix(request).await.expect("the rollback succeeds");
-    assert_eq!((done.applied, done.changes.len(), done.skipped.len()), (true, KEYS + 1, 0));
+    assert_eq!((done.applied, done.changes.len(), done.skipped.len()), (true, key_count + 1, 0));
     all_equal(&nodes).await;
     let restored = nodes[0].keys("app/").await.expect("keys");
-    assert_eq!(restored.len(), KEYS);
+    assert_eq!(restored.len(), key_count);
     assert!(restored.iter().all(|entry| entry.key == format!("app/{}", entry.value)));
     assert_eq!(nodes[0].get("apple").await, Ok(Some(2.into())));
 }

@@ -1,4 +1,4 @@
-use crate::support::{all_read, check_problem, cluster, metric, node, quick, request};
+use crate::support::{all_read, check_problem, cluster, metric, node, quick, request, skip_seconds};
 use rumormill_api::{MemberList, Protection, StatusView};
 use rumormill_core::store::VALUE_BYTES_MAX;
 use rumormill_core::{Status, Strategy, Tuning};
@@ -376,7 +376,9 @@ async fn keep_alive_connection_outlives_header_timeout() {
     let node = node("patient").start().await.expect("the node starts");
     let mut stream = TcpStream::connect(node.local_addr()).await.expect("the node listens");
     for pause in [0, 7] {
-        tokio::time::sleep(std::time::Duration::from_secs(pause)).await;
+        skip_seconds(pause).await;
+        // Another request gives the node time to act on its expired timers.
+        request(&node, "GET", "/healthz", &[], "").await;
         stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n").await.expect("the peer reads");
         let mut answer = [0; 512];
         let length = stream.read(&mut answer).await.expect("the node responds");

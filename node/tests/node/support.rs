@@ -255,3 +255,10 @@ impl Client {
         }
     }
 }
+
+/// Advances tokio's clock, which drives the HTTP timeouts of a node in this process, but not its engine.
+pub(crate) async fn skip_seconds(seconds: u64) {
+    tokio::time::pause();
+    tokio::time::advance(time::Duration::from_secs(seconds)).await;
+    tokio::time::resume();
+}

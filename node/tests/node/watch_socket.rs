@@ -1,7 +1,7 @@
 //! Tests of the watches over WebSocket.
 
 use crate::connection::{Connection, Server};
-use crate::support::{CLUSTER, Client as Socket, check_problem, metric, node, request, until};
+use crate::support::{CLUSTER, Client as Socket, check_problem, metric, node, request, skip_seconds, until};
 use crate::trust::scopes::{INSIDE, populate, scoped_token};
 use futures_util::StreamExt;
 use rumormill_api::Role;
@@ -228,9 +228,7 @@ async fn only_a_client_that_ignores_pings_is_disconnected() {
     let mut responsive = open(&node, "watch").await;
     responsive.json().await;
     for _ in 0..5 {
-        tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(16)).await;
-        tokio::time::resume();
+        skip_seconds(16).await;
         let frame = responsive.0.next().await;
         assert!(matches!(frame, Some(Ok(Message::Ping(_)))), "{frame:?}");
     }

@@ -1,6 +1,7 @@
 use super::{Process, client, data_directory, fails, free_ports, kill, output, succeeds, text, until};
 use axum::http::Method;
 use rumormill_node::Node;
+use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -65,7 +66,8 @@ fn durable_writes_survive_killing_all_nodes() {
         nodes.push(Process::start_with_data(name, at, place, &["--join", &first]));
     }
     let acknowledged = Arc::new(Mutex::new(Acknowledged::default()));
-    for round in 0..4 {
+    let rounds = if is_nightly() { 4 } else { 2 };
+    for round in 0..rounds {
         names.iter().for_each(|name| nodes[0].holds(name, "alive"));
         let writers: Vec<_> = nodes
             .iter()

@@ -8,6 +8,7 @@ use rumormill_core::{LimiterConfig, Tuning};
 use rumormill_node::builder::DEFAULT_CLUSTER;
 use rumormill_node::trust::{Claims, Keys, file};
 use rumormill_node::{ChangeError, Condition, Faults, Node, NodeBuilder, NodeHandle, SyncState};
+use rumormill_testkit::testing::is_nightly;
 use rustix::process::Signal;
 use serde_json::json;
 use std::path::PathBuf;
@@ -250,7 +251,8 @@ fn rolling_update_with_stalled_syncs_loses_nothing() {
     }
     until("the cluster to be synced", || nodes.iter().all(is_synced).then_some(()));
 
-    for (name, stall_s) in [("a", 11), ("b", 3), ("c", 3)] {
+    let short_stall_s = if is_nightly() { 3 } else { 1 };
+    for (name, stall_s) in [("a", 11), ("b", short_stall_s), ("c", short_stall_s)] {
         let mut old = nodes.remove(0);
         terminate(&old.running.0);
         old.running.0.wait().expect("the node exits");

@@ -4,8 +4,6 @@ use serde_json::json;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::process::Stdio;
-use std::thread;
-use std::time::Duration;
 
 #[test]
 fn cli_drives_nodes_through_crash_restart_and_leave() {
@@ -111,7 +109,9 @@ fn replaced_node_exits_when_it_resumes() {
     signal(Signal::CONT, old.running.0.id());
     let ended = until("the replaced node to exit", || old.running.0.try_wait().expect("poll child"));
     assert_eq!(ended.code(), Some(1));
-    thread::sleep(Duration::from_secs(3));
+    // This write reaches the new node after everything that the old one caused its peer to send.
+    first.request(&["set", "after-exit", "1"]);
+    until("the write to arrive", || (new.request(&["status"])["store"]["keys"] == 1).then_some(()));
     assert_eq!(new.request(&["status"])["status"], "alive");
     first.holds("twin", "alive");
 }

@@ -7,13 +7,15 @@
 mod everyday;
 
 use super::{
-    Process, Running, begun, client, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
+    Process, Running, begun, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
     terminate, text, until, with_files,
 };
 use axum::http::Method;
 use futures_util::{StreamExt, stream};
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
+use rumormill_testkit::testing::{LIMIT, is_nightly, until_within};
+use rumormill_testkit::usage::memory_bytes;
 use rustix::process::Signal;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
@@ -133,12 +135,25 @@ fn join_fails_if_peer_is_unreachable() {
 fn unreachable_seed_is_logged_once() {
     let first = Process::start("first", "127.0.0.1:0", &[]);
     let dead = "http://127.0.0.1:9";
-    let second = Process::start("second", "127.0.0.1:0", &["--join", &first.url, "--join", dead]);
+    let flags = ["--join", &first.url, "--join", dead, "--log", "debug"];
+    let second = Process::start("second", "127.0.0.1:0", &flags);
     first.holds("second", "alive");
-    // The node retries after 0.2, 0.4, 0.8, ... s and logs a warning after 10 s.
-    until("a warning", || second.logged("failed to join; retrying"));
-    thread::sleep(Duration::from_secs(15));
-    assert_eq!(second.times_logged("failed to join; retrying"), 1);
+    until("the first attempt", || (logged_join_failures(&second, "DEBUG") > 0).then_some(()));
+    // The node warns after 10 s of real time. Suspending it meanwhile keeps its backoff short.
+    signal(Signal::STOP, second.running.id());
+    thread::sleep(Duration::from_secs(10));
+    let before = logged_join_failures(&second, "DEBUG");
+    signal(Signal::CONT, second.running.id());
+    until("a warning", || (logged_join_failures(&second, "WARN") > 0).then_some(()));
+    until_within(2 * LIMIT, "a further attempt", || {
+        (logged_join_failures(&second, "DEBUG") > before).then_some(())
+    });
+    assert_eq!(logged_join_failures(&second, "WARN"), 1);
+}
+
+fn logged_join_failures(node: &Process, level: &str) -> usize {
+    let log = node.log();
+    log.lines().filter(|line| line.contains(level) && line.contains("failed to join; retrying")).count()
 }
 
 /// See fabric8io/elasticsearch-cloud-kubernetes #90.
@@ -532,17 +547,14 @@ async fn deleting_keys_releases_memory() {
 }
 
 async fn check_released_memory(arguments: &[&str], history_kb: u64) {
-    let node = Process::start("forgetful", "127.0.0.1:0", arguments);
-    let client = &client(&node.url);
-    let held = || {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", node.running.0.id()))
-            .expect("process is running");
-        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("RssAnon field");
-        line.trim_end_matches("kB").trim().parse::<u64>().expect("a number")
-    };
-    let value = json!({ "value": "x".repeat(8_000) });
+    let node = Process::start("forgetful", "127.0.0.1:0", &[arguments, &["--insecure"]].concat());
+    let client = &Client::new(&node.url).expect("a node's URL");
+    let held = || memory_bytes(node.running.id(), "RssAnon:").expect("the node is running") / 1_024;
+    // The values total 32 MB. Fewer and larger values are faster to write.
+    let keys = if is_nightly() { 4_000 } else { 1_000 };
+    let value = json!({ "value": "x".repeat(32_000_000 / keys) });
     let each = async |method: Method, body: Option<&Value>| {
-        let sent = stream::iter(0..4_000).map(|key| {
+        let sent = stream::iter(0..keys).map(|key| {
             let method = method.clone();
             let path = format!("keys/{key}");
             async move { client.send::<Value>(method, &path, body).await }

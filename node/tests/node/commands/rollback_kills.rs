@@ -1,12 +1,11 @@
 //! Kills a node at random times under load, and compares its rollback plans with what its reads returned.
-//!
-//! `ROLLBACK_KILLS=30` sets the number of kills in each test.
 
 use super::{Process, client, data_directory, free_ports};
 use crate::support::{LIMIT, until};
 use hyper::Method;
 use rumormill_core::rng::Rng;
 use rumormill_node::client::{Client, ClientError};
+use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +13,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::{interval, sleep};
 
-const KILLS: usize = 3;
 const KEYS: u64 = 20;
 
 type Values = BTreeMap<String, Value>;
@@ -48,7 +46,7 @@ async fn rollback_is_exact_after_kills_in_a_cluster() {
 
 /// Runs the test on a node called `name`. The writes go to `peer` if there is one.
 async fn check_kills(name: &str, peer: Option<&Process>) {
-    let kills = std::env::var("ROLLBACK_KILLS").map_or(KILLS, |kills| kills.parse().expect("a number"));
+    let kills = if is_nightly() { 30 } else { 3 };
     let listen = free_ports(1);
     let data = data_directory(name);
     let join = peer.map_or(Vec::new(), |peer| vec!["--join", &peer.url]);

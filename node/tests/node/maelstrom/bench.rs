@@ -3,12 +3,12 @@
 //! the responses.
 
 use crate::support::LIMIT;
-use rumormill_testkit::testing::rumormill;
+use rumormill_testkit::testing::{Running, rumormill};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, Stdio};
+use std::process::{ChildStdin, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,16 +33,8 @@ pub(super) struct Bench {
 type InFlight = (Instant, u64, usize, usize, String);
 
 struct Node {
-    child: Child,
+    _running: Running,
     stdin: ChildStdin,
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // The process may already have exited.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Bench {
@@ -59,7 +51,7 @@ impl Bench {
                 thread::spawn(move || {
                     stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send((at, line)))
                 });
-                Node { stdin: child.stdin.take().expect("piped"), child }
+                Node { stdin: child.stdin.take().expect("piped"), _running: Running(child) }
             })
             .collect();
         let mut bench = Self {
@@ -120,6 +112,10 @@ impl Bench {
     /// Delivers messages until the given time.
     pub(super) fn deliver_until(&mut self, until: Instant) {
         loop {
+            // Route waiting messages even if `until` has passed, or a slow machine would delay them indefinitely.
+            while let Ok((from, line)) = self.lines.try_recv() {
+                self.route(from, line);
+            }
             let now = Instant::now();
             while self.in_flight.peek().is_some_and(|Reverse(next)| next.0 <= now) {
                 let Some(Reverse((_, _, from, to, line))) = self.in_flight.pop() else { break };

@@ -1,5 +1,5 @@
 //! Tests `rumormill maelstrom` under the conditions of the Gossip Glomers challenges: 25 nodes, 100 ms
-//! latency, 100 operations per second of which half are reads, and partitions.
+//! latency, 100 operations per second of which half are reads, and partitions. Only the nightly run has all 25 nodes.
 //!
 //! Message counts and latencies of real processes depend on machine load, so a unit test of the driver checks
 //! those in virtual time.
@@ -8,6 +8,7 @@ mod bench;
 
 use crate::support::LIMIT;
 use bench::Bench;
+use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -74,12 +75,13 @@ fn topology(bench: &mut Bench) {
 
 #[test]
 fn broadcast_reaches_all_nodes_despite_partitions() {
-    let mut bench = Bench::start(25, &[]);
+    let node_count = if is_nightly() { 25 } else { 7 };
+    let mut bench = Bench::start(node_count, &[]);
     topology(&mut bench);
     let written = load(&mut bench, 16, |bench, second| match second {
         2 => bench.partition(|at| at % 2),
         8 => bench.heal(),
-        10 => bench.partition(|at| usize::from(at < 8)),
+        10 => bench.partition(|at| usize::from(at < node_count / 3)),
         14 => bench.heal(),
         _ => {}
     });
