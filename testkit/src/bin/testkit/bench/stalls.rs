@@ -42,8 +42,9 @@ pub(crate) async fn run(program: &Path, quick: bool) -> Result<Table> {
     for path in native_paths(&openapi)?.into_iter().chain(consul_paths()) {
         stalls.push(measure(&reader, &path, || {
             let status = reader.get(&path)?;
-            // Some routes need a higher role or a WebSocket.
-            ensure!(matches!(status, 200 | 403 | 426), "status {status}");
+            // Some routes need a higher role or a WebSocket, and no key has a rollout.
+            let is_missing_rollout = status == 404 && path.contains("/rollouts/");
+            ensure!(matches!(status, 200 | 403 | 426) || is_missing_rollout, "status {status}");
             Ok(())
         })?);
     }
