@@ -7,7 +7,7 @@ use crate::{
         page,
     },
     compare::Compare,
-    lab::{Lab, LabInput, model::story},
+    lab::{Lab, LabInput, NumberedInput, model::story},
     live::{Link, Live, dial::credentials},
     replay::Replay,
     route::{Route, Section},
@@ -37,7 +37,7 @@ pub struct App {
     own_node: Option<AttrValue>,
     /// The data that another section most recently passed to the Lab (the simulator), with a counter that
     /// distinguishes it from earlier data.
-    input: Option<(u32, LabInput)>,
+    input: Option<NumberedInput>,
     theme: Theme,
     /// Whether to warn that the browser's local storage is unavailable.
     warns_no_storage: bool,
@@ -109,7 +109,8 @@ impl Component for App {
             Msg::Play(file) => self.play(file),
             Msg::Query(section, query, is_step) => self.set_route(Route::to(section, &query), is_step),
             Msg::ToLab(input) => {
-                self.input = Some((self.input.as_ref().map_or(1, |(number, _)| number + 1), input));
+                let sequence = self.input.as_ref().map_or(1, |previous| previous.sequence + 1);
+                self.input = Some(NumberedInput { sequence, input });
                 self.show_lab();
             }
             Msg::Hash(hash) => self.navigate(&credentials::take_from_url(hash)),
@@ -135,7 +136,7 @@ impl Component for App {
         let replay = self.last(Section::Replay).to_string();
         html! {
             <div class={classes!("shell", page::is_embedded().then_some("is-embedded"))}>
-                <a class="button skip" href="#place" onclick={Callback::from(skip)}>{ "Skip to content" }</a>
+                <a class="button skip" href="#place" onclick={Callback::from(skip_to_content)}>{ "Skip to content" }</a>
                 <header class="topbar">
                     <h1 class="brand">{ mark() }<span>{ "Rumormill" }</span></h1>
                     <nav class="places" aria-label="Sections">
@@ -307,7 +308,7 @@ fn mark() -> Html {
 
 /// Handles the "Skip to content" link by focusing the main element. The browser must not follow the link,
 /// because the link's hash would be parsed as a route.
-fn skip(event: MouseEvent) {
+fn skip_to_content(event: MouseEvent) {
     event.prevent_default();
     page::focus("place");
 }

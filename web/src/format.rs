@@ -114,7 +114,7 @@ pub fn moment(at_us: u64, step_us: u64) -> String {
 
 /// Formats a delay for display. Delays below a millisecond, which are common between nodes on one host, are
 /// shown in microseconds; zero is shown as "immediately".
-pub fn after(us: u64) -> String {
+pub fn delay(us: u64) -> String {
     match us {
         0 => "immediately".to_owned(),
         1..1_000 => format!("after {us} µs"),
@@ -125,13 +125,13 @@ pub fn after(us: u64) -> String {
 /// Compares names so that numbers in them are ordered by value: `n2` precedes `n10`.
 pub fn natural_order(a: &str, b: &str) -> Ordering {
     /// Splits a name into runs of digits, each with its length without leading zeros, and other text.
-    fn parts(name: &str) -> impl Iterator<Item = (u8, usize, &[u8])> {
+    fn digit_runs(name: &str) -> impl Iterator<Item = (u8, usize, &[u8])> {
         name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()).map(|part| {
             let number = &part[part.iter().take_while(|byte| **byte == b'0').count()..];
             (if part[0].is_ascii_digit() { b'0' } else { part[0] }, number.len(), number)
         })
     }
-    parts(a).cmp(parts(b)).then_with(|| a.cmp(b))
+    digit_runs(a).cmp(digit_runs(b)).then_with(|| a.cmp(b))
 }
 
 /// Joins names as `a, b and c`.
@@ -157,7 +157,8 @@ pub fn zone() -> String {
     match ZONE.get() {
         None => "UTC".to_owned(),
         Some(minutes) => {
-            let (sign, minutes) = (if minutes < 0 { '−' } else { '+' }, minutes.abs());
+            let sign = if minutes < 0 { '−' } else { '+' };
+            let minutes = minutes.abs();
             let rest = if minutes % 60 == 0 { String::new() } else { format!(":{:02}", minutes % 60) };
             format!("UTC{sign}{}{rest}", minutes / 60)
         }
@@ -168,7 +169,9 @@ pub fn zone() -> String {
 pub fn time_of_day(at: Instant) -> String {
     let ahead_ms = i64::from(ZONE.get().unwrap_or_default()) * 60_000;
     let ms = (at.as_micros() / 1_000).saturating_add_signed(ahead_ms) % 86_400_000;
-    let (hours, minutes, seconds) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60);
+    let hours = ms / 3_600_000;
+    let minutes = ms / 60_000 % 60;
+    let seconds = ms / 1_000 % 60;
     format!("{hours:02}:{minutes:02}:{seconds:02}.{:03}", ms % 1_000)
 }
 
@@ -241,7 +244,7 @@ mod tests {
             assert_eq!(span(us), expected);
         }
         assert_eq!(seconds(6_410_200), "6.410 s");
-        assert_eq!([0, 312, 365_000].map(after), ["immediately", "after 312 µs", "after 0.365 s"]);
+        assert_eq!([0, 312, 365_000].map(delay), ["immediately", "after 312 µs", "after 0.365 s"]);
     }
 
     #[test]

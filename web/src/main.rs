@@ -11,7 +11,7 @@ use rumormill_web::worker::simulation::worker::SimWorker;
 
 fn main() {
     if web_sys::window().is_none() {
-        scope::begin(work);
+        scope::await_job(work);
     } else if room::token().is_some() {
         yew::Renderer::<Room>::new().render();
     } else {

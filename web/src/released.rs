@@ -37,7 +37,7 @@ fn has_all(now: &Value, before: &Value) -> bool {
 #[test]
 fn released_link_restores_setup_actions_and_time() {
     let query = link::in_file(SCENARIO).expect("the file has no link");
-    let Some(Ok(Opened { shared, lost })) = link::read(query) else { panic!("{query}") };
+    let Some(Ok(Opened { shared, damage_note: lost })) = link::read(query) else { panic!("{query}") };
     assert_eq!((lost.as_str(), shared.at_us), ("", 3_000_000));
     let typed = json!({
         "Nodes": "5", "Fanout": "1", "Arity": "2", "Interval": "500", "Tokens": "256", "Refill": "128", "Loss": "0",
@@ -82,7 +82,8 @@ fn released_link_restores_setup_actions_and_time() {
         [2_400_000, { "Tune": tuning }],
         [2_400_000, { "Network": network }],
     ]);
-    assert_contains(&shared.acts, &acts);
+    let decoded: Vec<_> = shared.acts.iter().map(|timed| (timed.at_us, &timed.operation)).collect();
+    assert_contains(&decoded, &acts);
 }
 
 #[test]

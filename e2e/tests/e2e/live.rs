@@ -187,7 +187,8 @@ async fn dashboard_resolves_conflicts_edits_sets_and_configures_members() {
     let mut tries = 0;
     until("two concurrent writes to conflict", LIMIT, async || {
         tries += 1;
-        let (ada, bob) = (body(&format!("ada {tries}")), body(&format!("bob {tries}")));
+        let ada = body(&format!("ada {tries}"));
+        let bob = body(&format!("bob {tries}"));
         tokio::join!(
             cluster.send(1, Method::PUT, "keys/owner", &ada),
             cluster.send(2, Method::PUT, "keys/owner", &bob),

@@ -60,7 +60,7 @@ impl Canvas {
     }
 
     /// Starts a new path.
-    pub fn begin(&self) {
+    pub fn begin_path(&self) {
         self.context.begin_path();
     }
 

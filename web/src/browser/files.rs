@@ -31,12 +31,12 @@ pub fn save(name: &str, kind: &str, text: &str) -> bool {
     let saved = download(name, &url);
     // Keep the object URL valid for a while. Some browsers first prompt for a download location, and read the
     // data only afterwards.
-    time::later(KEPT_MS, move || drop(Url::revoke_object_url(&url)));
+    time::call_after(KEPT_MS, move || drop(Url::revoke_object_url(&url)));
     saved
 }
 
 /// Creates an in-memory file, or returns `None` if the browser cannot.
-pub fn made(name: &str, text: &str) -> Option<File> {
+pub fn from_text(name: &str, text: &str) -> Option<File> {
     File::new_with_u8_array_sequence(&Array::of1(&Uint8Array::from(text.as_bytes())), name).ok()
 }
 
@@ -102,7 +102,7 @@ struct Reads(Cell<u32>);
 
 impl Reads {
     /// Registers the start of a file read and returns its sequence number.
-    fn begin(&self) -> u32 {
+    fn start_read(&self) -> u32 {
         self.0.set(self.0.get().wrapping_add(1));
         self.0.get()
     }
@@ -119,7 +119,7 @@ thread_local! {
 
 /// A file supplied by the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Given {
+pub struct LoadedFile {
     /// The file name.
     pub name: String,
     /// The file's contents, or an error message if the file could not be read.
@@ -127,7 +127,7 @@ pub struct Given {
 }
 
 /// Reads the first file selected in the input that fired `event`. The same file can be selected again later.
-pub fn chosen(event: &Event, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
+pub fn chosen(event: &Event, bytes_max: u64, given: impl FnOnce(LoadedFile) + 'static) {
     let input = event.target().and_then(|target| target.dyn_into::<HtmlInputElement>().ok());
     let Some(input) = input else { return };
     if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -144,9 +144,9 @@ pub fn choose(id: &str) {
 }
 
 /// Reads a file asynchronously. The result is discarded if another read starts first.
-pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
+pub fn read(file: File, bytes_max: u64, given: impl FnOnce(LoadedFile) + 'static) {
     let name = file.name();
-    let number = READS.with(Reads::begin);
+    let number = READS.with(Reads::start_read);
     if file.size() > bytes_max as f64 {
         let bytes = Err(format!(
             "The file is {:.0} MB and the limit is {} MB. Remove the lines that you do not need; each \
@@ -154,7 +154,7 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
             file.size() / 1e6,
             bytes_max / 1_000_000
         ));
-        return given(Given { name, bytes });
+        return given(LoadedFile { name, bytes });
     }
     spawn_local(async move {
         let bytes = match JsFuture::from(file.array_buffer()).await {
@@ -167,7 +167,7 @@ pub fn read(file: File, bytes_max: u64, given: impl FnOnce(Given) + 'static) {
             Err(_) => Err("Failed to read the file. It may have been moved, or be a directory.".to_owned()),
         };
         if READS.with(|reads| reads.is_latest(number)) {
-            given(Given { name, bytes });
+            given(LoadedFile { name, bytes });
         }
     });
 }
@@ -225,8 +225,8 @@ mod tests {
     #[test]
     fn only_latest_read_is_current() {
         let reads = Reads::default();
-        let first = reads.begin();
-        let second = reads.begin();
+        let first = reads.start_read();
+        let second = reads.start_read();
         assert!(!reads.is_latest(first));
         assert!(reads.is_latest(second));
     }

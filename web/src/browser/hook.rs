@@ -49,7 +49,7 @@ impl Hook {
     }
 
     /// Resolves or rejects the promise that was returned by the `traceHash` call with the request ID `id`.
-    pub fn answer(&self, id: u32, hash: Result<u64, String>) {
+    pub fn resolve(&self, id: u32, hash: Result<u64, String>) {
         let Some((resolve, reject)) = self.pending.borrow_mut().promises.remove(&id) else { return };
         let _ = match hash {
             Ok(hash) => resolve.call1(&JsValue::NULL, &format!("{hash:016x}").into()),

@@ -9,7 +9,7 @@ use web_sys::{DedicatedWorkerGlobalScope, MessageEvent};
 ///
 /// # Panics
 /// Panics outside a dedicated worker, or if the first message is not a valid job.
-pub fn begin(start: impl FnOnce(Job) + 'static) {
+pub fn await_job(start: impl FnOnce(Job) + 'static) {
     let mut start = Some(start);
     listen(move |bytes| {
         let job = Job::from_message(&bytes).expect("the first message specifies the worker's job");

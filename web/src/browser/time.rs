@@ -62,7 +62,7 @@ impl Drop for Timeout {
 }
 
 /// Calls `elapsed` once after `millis`. It cannot be cancelled.
-pub fn later(millis: u32, elapsed: impl FnOnce() + 'static) {
+pub fn call_after(millis: u32, elapsed: impl FnOnce() + 'static) {
     let closure = Closure::once_into_js(elapsed);
     // If the timer cannot be set, the callback is skipped.
     let _ = window().set_timeout_with_callback_and_timeout_and_arguments_0(

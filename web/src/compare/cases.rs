@@ -5,7 +5,7 @@
 use crate::draw::broadcast_tree::BroadcastTree;
 use crate::format::{counted, span};
 use crate::packed::{pack, unpack};
-use crate::protocol::Operation;
+use crate::protocol::{Operation, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::worker::batch::Plan;
 use rumormill_core::{Mode, Strategy};
@@ -90,12 +90,12 @@ impl Case {
     /// Returns the simulation plan (cluster and actions) for `strategy` in this fault case.
     pub(super) fn plan(self, setup: &Setup, strategy: Strategy) -> Result<Plan, Errors> {
         let scenario = self.setup(setup, strategy).scenario()?;
-        Ok(Plan::whole(&scenario, self.script(scenario.nodes)))
+        Ok(Plan::with_full_script(&scenario, self.script(scenario.nodes)))
     }
 
     /// Returns the timed faults and writes for a cluster of `nodes` nodes. Node 0 makes all writes, and the
     /// last one is measured.
-    pub fn script(self, nodes: u32) -> Vec<(u64, Operation)> {
+    pub fn script(self, nodes: u32) -> Vec<TimedOperation> {
         let mut script = match self {
             Self::Crashes => {
                 // The crashes start at node 8, or at the last node if the cluster is smaller.
@@ -107,18 +107,22 @@ impl Case {
                 (first..nodes)
                     .step_by(10)
                     .map(moved)
-                    .map(|node| (WRITE_US - 10_000, Operation::Crash(node)))
+                    .map(|node| TimedOperation::new(WRITE_US - 10_000, Operation::Crash(node)))
                     .collect()
             }
             Self::Cut if nodes > 1 => vec![
-                (WRITE_US - 100_000, Operation::Cut((nodes / 2..nodes).collect())),
-                (WRITE_US + CUT_US, Operation::Heal),
+                TimedOperation::new(WRITE_US - 100_000, Operation::Cut((nodes / 2..nodes).collect())),
+                TimedOperation::new(WRITE_US + CUT_US, Operation::Heal),
             ],
             Self::Baseline | Self::Loss | Self::Cut => Vec::new(),
         };
         let write = |key: &str| Operation::Write { node: 0, key: key.into(), value: "true".into() };
-        script.push((WRITE_US, write("rumor")));
-        script.extend((0..).zip(WARM_UP_US).map(|(turn, at_us)| (at_us, write(&format!("warm-up/{turn}")))));
+        script.push(TimedOperation::new(WRITE_US, write("rumor")));
+        script.extend(
+            (0..)
+                .zip(WARM_UP_US)
+                .map(|(turn, at_us)| TimedOperation::new(at_us, write(&format!("warm-up/{turn}")))),
+        );
         script
     }
 }
@@ -177,9 +181,10 @@ mod tests {
         for case in Case::ALL {
             for nodes in [1, 2, 100] {
                 let script = case.script(nodes);
-                let writes =
-                    script.iter().filter(|(_, operation)| matches!(operation, Operation::Write { .. }));
-                let mut times: Vec<u64> = writes.map(|(at_us, _)| *at_us).collect();
+                let writes = script
+                    .iter()
+                    .filter(|TimedOperation { operation, .. }| matches!(operation, Operation::Write { .. }));
+                let mut times: Vec<u64> = writes.map(|timed| timed.at_us).collect();
                 rumormill_core::sort::sort(&mut times);
                 assert_eq!(times, [&WARM_UP_US[..], &[WRITE_US]].concat());
             }

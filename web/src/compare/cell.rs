@@ -37,13 +37,13 @@ pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     html! { <LineChart data={Rc::new(data)} format={Callback::from(percent)} /> }
 }
 
-pub(super) fn took(cell: &Cell) -> String {
+pub(super) fn duration_label(cell: &Cell) -> String {
     cell.took_us.map_or_else(|| "incomplete".to_owned(), span)
 }
 
 /// Renders the duration of the cell's slowest simulation run, or the number of nodes that missed the write if
 /// a run was incomplete.
-pub(super) fn worst(cell: &Cell) -> Html {
+pub(super) fn worst_run_label(cell: &Cell) -> Html {
     let words = match (cell.band.worst_run.took_us, cell.runs - cell.complete) {
         (Some(us), _) => format!("worst {}", span(us)),
         (None, all) if all == cell.runs => format!("Missed up to {} of {}", cell.missed, nodes(cell.up)),

@@ -2,7 +2,7 @@
 //! Clicking a table cell plays one of its simulation runs in the Lab.
 
 use super::cases::{Case, SEEDS, SHOWN_FROM_US, STRATEGIES, parameters, plans, read, write};
-use super::cell::{curve, end_us, took, worst};
+use super::cell::{curve, duration_label, end_us, worst_run_label};
 use super::summary::{Cell, Cells, cells, recommendation};
 use crate::browser::page;
 use crate::format::bytes;
@@ -79,7 +79,7 @@ impl Component for Compare {
         }
         if !ctx.props().active {
             // Terminate the Web Workers while the section is hidden, to free their memory.
-            self.workers.end();
+            self.workers.terminate_all();
         }
         self.assign_work(ctx);
         true
@@ -111,7 +111,7 @@ impl Component for Compare {
                     setup,
                     script,
                     from_us: SHOWN_FROM_US,
-                    model_of: None,
+                    model_description: None,
                 }));
                 return false;
             }
@@ -208,7 +208,7 @@ impl Compare {
                     { for cells.iter().zip(Case::ALL).enumerate().map(|(column, (cell, case))| html! {
                         <td key={case.as_str()} data-title={case.title(&self.setup)}>
                             if let Some(cell) = cell {
-                                { result_cell(cell, self.end_us(column), (strategy, case), &self.setup, ctx) }
+                                { result_cell(cell, self.end_us(column), strategy, case, &self.setup, ctx) }
                             }
                         </td>
                     }) }
@@ -241,11 +241,11 @@ impl Compare {
 fn result_cell(
     cell: &Cell,
     end_us: Option<u64>,
-    of: (Strategy, Case),
+    strategy: Strategy,
+    case: Case,
     setup: &Setup,
     ctx: &Context<Compare>,
 ) -> Html {
-    let (strategy, case) = of;
     let seed = cell.seed;
     let onclick = ctx.link().callback(move |_: MouseEvent| Msg::Play(strategy, case, seed));
     let heading = format!("{}, {}: ", title(strategy.as_str()), case.title(setup));
@@ -254,9 +254,9 @@ fn result_cell(
             data-testid={format!("compare-{}-{}", strategy.as_str(), case.as_str())}>
             <span class="sr-only">{ heading }</span>
             { curve(cell, end_us) }
-            <b class="num">{ took(cell) }</b>
+            <b class="num">{ duration_label(cell) }</b>
             <span class="num">{ bytes(cell.bytes) }</span>
-            { worst(cell) }
+            { worst_run_label(cell) }
         </button>
     }
 }

@@ -2,7 +2,7 @@
 //! their combination under packet loss.
 
 use super::cases::{Case, SEEDS};
-use super::cell::{curve, end_us, took, worst};
+use super::cell::{curve, duration_label, end_us, worst_run_label};
 use super::summary::cell;
 use crate::setup::Setup;
 use crate::worker::batch::{WorkerEvent, Workers};
@@ -59,8 +59,8 @@ impl Component for Curves {
                         <h3>{ *title }</h3>
                         if let Some(cell) = cell {
                             { curve(cell, end_us) }
-                            <b class="num">{ took(cell) }</b>
-                            { worst(cell) }
+                            <b class="num">{ duration_label(cell) }</b>
+                            { worst_run_label(cell) }
                         } else if self.failed.is_none() {
                             <span>{ "Running…" }</span>
                         }

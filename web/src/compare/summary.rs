@@ -53,7 +53,7 @@ pub(super) fn cell(outcomes: &[Outcome]) -> Option<Cell> {
     };
     Some(Cell {
         runs: band.runs,
-        complete: band.reached,
+        complete: band.complete_runs,
         took_us,
         missed: outcomes.iter().map(|outcome| outcome.missed.into()).max()?,
         up: outcomes.iter().map(|outcome| outcome.up).max()?,

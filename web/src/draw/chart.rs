@@ -72,7 +72,7 @@ impl Plot {
     }
 
     /// Extends the chart line `line` horizontally from its last point to the time `until_us`.
-    pub fn hold(&self, mut line: Vec<Point>, until_us: u64) -> Vec<Point> {
+    pub fn extend_until(&self, mut line: Vec<Point>, until_us: u64) -> Vec<Point> {
         line.extend(line.last().map(|last| Point::new(self.at(until_us, 0.0).x, last.y)));
         line
     }
@@ -162,7 +162,7 @@ pub fn svg(paths: &[(&'static str, &str)], last_testid: Option<&'static str>) ->
     html! {
         <svg viewBox="0 0 1000 1000" preserveAspectRatio="none" aria-hidden="true">
             { for (1..).zip(paths).map(|(number, &(class, d))| html! {
-                <path {class} d={d.to_owned()} data-testid={last_testid.filter(|_| number == paths.len())} />
+                <path {class} d={d.to_owned()} data-testid={if number == paths.len() { last_testid } else { None }} />
             }) }
         </svg>
     }

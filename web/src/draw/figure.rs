@@ -22,7 +22,7 @@ pub struct Cluster {
     pub tree: Option<BroadcastTree>,
     /// All nodes in the order of their positions in the broadcast tree, each with whether it currently
     /// forwards writes.
-    pub tree_order: Vec<(u32, bool)>,
+    pub tree_order: Vec<TreeMember>,
     /// For each node, the peer from which it received the write whose propagation is shown, if known. The
     /// entry for the node that made the write is that node itself.
     pub parents: Vec<Option<u32>>,
@@ -35,17 +35,25 @@ pub struct Cluster {
     pub spare_px: f32,
 }
 
+/// A node of the broadcast tree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TreeMember {
+    pub node: u32,
+    pub forwards: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Figure {
     pub layout: Layout,
     pub lines: Vec<(Point, Point)>,
     /// The edges of the broadcast tree that point sideways or upwards on the canvas. They are drawn dashed so
     /// that they do not obscure the downward edges.
-    pub back: Vec<(Point, Point)>,
+    pub back_edges: Vec<(Point, Point)>,
     pub names: Vec<(Point, String)>,
     pub discs: Discs,
     pub(super) cluster: Cluster,
-    made_for: (ViewKind, (f32, f32)),
+    view_kind: ViewKind,
+    size: (f32, f32),
 }
 
 impl Figure {
@@ -61,15 +69,15 @@ impl Figure {
             ViewKind::Matrix | ViewKind::Sequence | ViewKind::Table | ViewKind::Writes => Self::default(),
         };
         let first = cluster.flagged.iter().copied().chain(cluster.observer);
-        let first: Vec<u32> = first.filter(|_| view_kind.has_positions()).collect();
-        let names = labels::beside(&figure.layout, &cluster.names, cluster.name_chars_max, &first);
-        Self { names, cluster, made_for: (view_kind, size), ..figure }
+        let first: Vec<u32> = if view_kind.has_positions() { first.collect() } else { Vec::new() };
+        let names = labels::place_labels(&figure.layout, &cluster.names, cluster.name_chars_max, &first);
+        Self { names, cluster, view_kind, size, ..figure }
     }
 
     /// Recomputes the node positions if the view, the cluster or the canvas size has changed. Returns `true`
     /// if it recomputed them.
     pub fn update(&mut self, view_kind: ViewKind, cluster: Cluster, size: (f32, f32)) -> bool {
-        let is_stale = self.made_for != (view_kind, size) || self.cluster != cluster;
+        let is_stale = self.view_kind != view_kind || self.size != size || self.cluster != cluster;
         if is_stale {
             *self = Self::new(view_kind, cluster, size);
         }
@@ -81,7 +89,8 @@ impl Figure {
         // they would form a solid area.
         let alpha = (20.0 / self.layout.nodes.len().max(1) as f32).clamp(0.08, 0.6);
         // In a tree, the edges to a node's children start behind its label.
-        let covered = self.names.iter().filter(|_| self.layout.shape == Shape::Levels).map(labels::bounds);
+        let covering_names = if self.layout.shape == Shape::Levels { self.names.as_slice() } else { &[] };
+        let covered = covering_names.iter().map(labels::bounds);
         vec![
             layer(
                 Color::Line,
@@ -89,10 +98,10 @@ impl Figure {
                 Ink::Stroke(1.5),
                 Shapes::Circles(self.discs.radius, self.discs.centers.clone()),
             ),
-            layer(Color::Left, alpha * 0.6, Ink::Dashed(1.0), Shapes::Lines(self.back.clone())),
+            layer(Color::Left, alpha * 0.6, Ink::Dashed(1.0), Shapes::Lines(self.back_edges.clone())),
             layer(Color::Left, alpha, Ink::Stroke(1.0), Shapes::Lines(self.lines.clone())),
             layer(Color::Ground, 1.0, Ink::Fill, Shapes::Boxes(covered.collect())),
-            words(Anchor::Middle, self.discs.words.clone()),
+            words(Anchor::Middle, self.discs.labels.clone()),
             words(Anchor::Middle, self.names.clone()),
         ]
     }
@@ -104,7 +113,7 @@ impl Figure {
 }
 
 fn ring(cluster: &Cluster, (width, height): (f32, f32)) -> Figure {
-    let layout = labels::ring(&labels::cut(&cluster.names, cluster.name_chars_max), width, height);
+    let layout = labels::ring(&labels::shorten(&cluster.names, cluster.name_chars_max), width, height);
     match cluster.observer {
         Some(_) => Figure::with_edges(layout, &cluster.connections),
         None => Figure::with_edges(layout, &cluster.tree_edges()),
@@ -115,13 +124,13 @@ fn tree(cluster: &Cluster, size: (f32, f32)) -> Figure {
     let Some(tree) = cluster.tree else { return propagation_tree(cluster, size) };
     let mut layout = cluster.in_rows(size, &|count, width, height| tree.layout(count, width, height));
     // Nodes that do not forward writes take the last positions in the tree.
-    let (active, others): (Vec<(u32, bool)>, _) =
-        cluster.tree_order.iter().partition(|(_, forwards)| *forwards);
-    for (place, (node, _)) in layout.nodes.clone().into_iter().zip([active, others].concat()) {
+    let (active, others): (Vec<TreeMember>, _) =
+        cluster.tree_order.iter().partition(|member| member.forwards);
+    for (place, TreeMember { node, .. }) in layout.nodes.clone().into_iter().zip([active, others].concat()) {
         layout.nodes[node as usize] = place;
     }
     let mut figure = Figure::with_edges(layout, &cluster.tree_edges());
-    (figure.back, figure.lines) = figure.lines.iter().partition(|(from, to)| to.y <= from.y);
+    (figure.back_edges, figure.lines) = figure.lines.iter().partition(|(from, to)| to.y <= from.y);
     figure
 }
 
@@ -150,7 +159,7 @@ fn zones(cluster: &Cluster, size: (f32, f32)) -> Figure {
 impl Cluster {
     fn tree_edges(&self) -> Vec<(u32, u32)> {
         let active: Vec<u32> =
-            self.tree_order.iter().filter_map(|(node, forwards)| forwards.then_some(*node)).collect();
+            self.tree_order.iter().filter(|member| member.forwards).map(|member| member.node).collect();
         let edges = self.tree.map(|tree| tree.edges(active.len() as u32)).unwrap_or_default();
         edges.iter().map(|&(parent, child)| (active[parent as usize], active[child as usize])).collect()
     }
@@ -170,12 +179,12 @@ mod tests {
 
     #[test]
     fn tree_places_nodes_below_sender_when_one_is_down() {
-        let tree_order = (0..50).map(|node| (node, node != 7)).collect();
+        let tree_order = (0..50).map(|node| TreeMember { node, forwards: node != 7 }).collect();
         let names = vec!["n".into(); 50];
         let tree = Some(BroadcastTree::FromFirst { links_max: 64 });
         let cluster = Cluster { names, name_chars_max: 6, tree, tree_order, ..Cluster::default() };
         let figure = Figure::new(ViewKind::Tree, cluster, (900.0, 500.0));
-        assert_eq!((figure.lines.len(), figure.back.len()), (48, 0));
+        assert_eq!((figure.lines.len(), figure.back_edges.len()), (48, 0));
     }
 
     #[test]

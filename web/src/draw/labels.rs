@@ -27,7 +27,7 @@ const MARGIN_PX: f32 = 16.0;
 
 /// Shortens each node name to at most `most` characters. The start of a name is kept if it is unique;
 /// otherwise the part that differs from similar names is kept. `names` must be sorted.
-pub fn cut(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
+pub fn shorten(names: &[impl AsRef<str>], most: usize) -> Vec<String> {
     let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
     let alike = |a: &str, b: &str| a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
     let cut = |(at, name): (usize, &&str)| {
@@ -63,8 +63,8 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
 
 /// Returns the centre and text of each node label that fits without overlap, shortened to at most `most`
 /// characters. The labels of the nodes in `first` are placed before all others.
-pub fn beside(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> Vec<(Point, String)> {
-    let names = cut(names, most.min(room(layout)));
+pub fn place_labels(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> Vec<(Point, String)> {
+    let names = shorten(names, most.min(fitting_chars(layout)));
     let mut places = layout.names();
     for &first in first.iter().rev() {
         let named = places.iter().position(|(_, node)| *node == first).map(|at| places.remove(at));
@@ -102,7 +102,7 @@ pub fn beside(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> 
 }
 
 /// Returns how many characters of a node label fit in `layout`, but at least `CHARS_MIN`.
-fn room(layout: &Layout) -> usize {
+fn fitting_chars(layout: &Layout) -> usize {
     let room_px = match (layout.shape, layout.names) {
         (Shape::Ring, _) | (_, Names::Nowhere) => f32::MAX,
         (_, Names::Below) => closest_px(layout),
@@ -146,13 +146,13 @@ mod tests {
 
     #[test]
     fn shortened_names_remain_distinct() {
-        let check = |names: &[&str], expected: &[&str]| assert_eq!(cut(names, CHARS_MAX), expected);
+        let check = |names: &[&str], expected: &[&str]| assert_eq!(shorten(names, CHARS_MAX), expected);
         check(&["n1", "n2", "node-3"], &["n1", "n2", "node-3"]);
         check(&["berlin", "hamburg"], &["berlin", "hambu…"]);
         check(&["rumormill-0", "rumormill-1", "tab-7f3a"], &["…ill-0", "…ill-1", "tab-7…"]);
         check(&["ip-10-0-3-17.internal", "ip-10-0-4-2.internal"], &["…3-17…", "…4-2.…"]);
         check(&["node", "node-of-old"], &["node", "node-…"]);
-        assert_eq!(cut(&["db-1-7700", "db-2-7700"], 2), ["…1", "…2"]);
+        assert_eq!(shorten(&["db-1-7700", "db-2-7700"], 2), ["…1", "…2"]);
     }
 
     #[test]
@@ -160,7 +160,7 @@ mod tests {
         let names = ["n1", "n2", "rumorm", "n4", "n5"].map(str::to_owned);
         let tree = Layout::tree(5, Tree { arity: 2, cycles: false }, 560.0, 400.0);
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
-            let words = beside(&layout, &names, CHARS_MAX, &[]);
+            let words = place_labels(&layout, &names, CHARS_MAX, &[]);
             assert_eq!(words.len(), 5, "{:?}", layout.shape);
             for (place, name) in words {
                 let near = (0..5).min_by(|a, b| {
@@ -178,7 +178,7 @@ mod tests {
             for (width, height) in [(560.0, 560.0), (340.0, 400.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 for layout in [ring(&names, width, height), Layout::grid(count as u32, width, height), tree] {
-                    let words = beside(&layout, &names, CHARS_MAX, &[]);
+                    let words = place_labels(&layout, &names, CHARS_MAX, &[]);
                     for (at, (place, name)) in words.iter().enumerate() {
                         let half = half_px(name);
                         assert!(place.x - half > -1.0, "{count} on {width}: {place:?}");
@@ -205,9 +205,9 @@ mod tests {
             for (width, height) in [(330.0, 400.0), (360.0, 500.0), (620.0, 140.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 let level = Layout::by_parents(&vec![None; count], width, height);
-                let ring = ring(&cut(&names, 12), width, height);
+                let ring = ring(&shorten(&names, 12), width, height);
                 for layout in [ring, Layout::grid(count as u32, width, height), tree, level] {
-                    let words = beside(&layout, &names, 12, &[1]);
+                    let words = place_labels(&layout, &names, 12, &[1]);
                     for (place, name) in &words {
                         let half = half_px(name);
                         assert!(

@@ -29,7 +29,7 @@ impl Point {
     /// Returns the point that is `far` pixels away from `self` in the direction `angle`. The angle is in
     /// radians, clockwise from the positive x axis.
     #[must_use]
-    pub fn beside(self, angle: f32, far: f32) -> Self {
+    pub fn offset_by_angle(self, angle: f32, far: f32) -> Self {
         Self::new(self.x + far * cos(angle.into()) as f32, self.y + far * sin(angle.into()) as f32)
     }
 
@@ -116,7 +116,7 @@ impl Layout {
         let place = |index: u32| {
             let angle = angle(index, slots);
             let row_radius = radius - row_gap * (index % rows) as f32;
-            center.beside(angle, row_radius)
+            center.offset_by_angle(angle, row_radius)
         };
         let per_label = (LABEL_PX * count as f32 / (TAU * (radius + MARGIN / 2.0))).ceil() as u32;
         Self {
@@ -158,7 +158,7 @@ impl Layout {
     pub fn label(&self, index: u32) -> Point {
         let angle = angle(index, self.slots);
         let out = self.radius + self.node_radius + 11.0;
-        self.center.beside(angle, out)
+        self.center.offset_by_angle(angle, out)
     }
 
     /// Returns the label position and node index of each node that has space for a label.

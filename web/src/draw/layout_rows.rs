@@ -68,14 +68,14 @@ impl Layout {
                 slots = u64::from(count.div_ceil(8)).max(1);
             }
         }
-        levelled(count, &levels, width, height)
+        from_levels(count, &levels, width, height)
     }
 
     /// Lays out nodes as a tree with one row per depth, where `parents` gives each node's parent. Nodes
     /// without a parent are placed at the bottom.
     pub fn by_parents(parents: &[Option<u32>], width: f32, height: f32) -> Self {
         let count = parents.len() as u32;
-        let parents = &rooted(parents);
+        let parents = &with_roots(parents);
         let mut levels =
             vec![(0..count).filter(|&node| parents[node as usize] == Some(node)).collect::<Vec<u32>>()];
         let mut children: Vec<Vec<u32>> = vec![Vec::new(); parents.len()];
@@ -105,13 +105,13 @@ impl Layout {
         levels.retain(|level| !level.is_empty());
         let levels: Vec<Level> =
             levels.into_iter().map(|nodes| Level { slots: nodes.len() as u32, nodes }).collect();
-        levelled(count, &levels, width, height)
+        from_levels(count, &levels, width, height)
     }
 }
 
 /// Returns a copy of `parents` in which every chain of parents ends at a root. A chain that is broken or
 /// cyclic, as can happen after a node restarts, is attached to the first root.
-fn rooted(parents: &[Option<u32>]) -> Vec<Option<u32>> {
+fn with_roots(parents: &[Option<u32>]) -> Vec<Option<u32>> {
     let root = (0..).zip(parents).find(|(node, parent)| **parent == Some(*node)).map(|(node, _)| node);
     let mut parents = parents.to_vec();
     // The loop below follows the chain of parents from each node `start`. This vector stores, for each node,
@@ -173,7 +173,7 @@ struct Level {
 
 /// Lays out the levels of a tree from top to bottom. A level with too many nodes is wrapped onto several
 /// rows.
-fn levelled(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
+fn from_levels(count: u32, levels: &[Level], width: f32, height: f32) -> Layout {
     let wide = (width - 2.0 * EDGE).max(20.0);
     let high = (height - TOP - FOOT).max(20.0);
     let gap = high / levels.len().max(1) as f32;

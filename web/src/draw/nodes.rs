@@ -39,7 +39,7 @@ impl From<bool> for WriteState {
 }
 
 impl WriteState {
-    pub fn words(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             Self::Has => "has the write",
             Self::Lacks => "not received",
@@ -61,7 +61,7 @@ pub struct Message {
     pub from: Point,
     pub to: Point,
     /// How far the message has travelled, from 0 (at the sender) to 1 (at the receiver).
-    pub part: f32,
+    pub progress: f32,
     /// Whether this kind of message can carry writes.
     pub is_payload: bool,
     pub is_lost: bool,
@@ -91,7 +91,7 @@ impl From<Option<Status>> for State {
 impl Message {
     /// Returns the message's current position.
     pub fn at(&self) -> Point {
-        self.from.toward(self.to, if self.is_lost { self.part.min(LOST_AT) } else { self.part })
+        self.from.toward(self.to, if self.is_lost { self.progress.min(LOST_AT) } else { self.progress })
     }
 }
 
@@ -137,9 +137,9 @@ pub fn nodes(nodes: &[Node], radius: f32) -> Vec<Layer> {
     ]
 }
 
-/// Returns the drawing layers for `messages`, sized to match nodes of `radius`. If `do_move` is `false`, a
+/// Returns the drawing layers for `messages`, sized to match nodes of `radius`. If `is_animated` is `false`, a
 /// line also connects each sender and receiver.
-pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: bool) -> Vec<Layer> {
+pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, is_animated: bool) -> Vec<Layer> {
     let mut carrying = Vec::new();
     let mut talking = Vec::new();
     let mut lost = Vec::new();
@@ -147,15 +147,15 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: b
     let mut ways = Vec::new();
     for message in messages {
         let at = message.at();
-        if !do_move && !message.is_lost {
+        if !is_animated && !message.is_lost {
             ways.push((message.from, message.to));
         }
         match (message.is_lost, message.is_payload) {
             (true, _) => lost.push(at),
             (false, true) => {
                 carrying.push(at);
-                if do_move {
-                    tails.push((message.from.toward(message.to, (message.part - TAIL).max(0.0)), at));
+                if is_animated {
+                    tails.push((message.from.toward(message.to, (message.progress - TAIL).max(0.0)), at));
                 }
             }
             (false, false) => talking.push(at),
@@ -164,9 +164,9 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, do_move: b
     let size = message_size(radius);
     let [rings, slashes] = lost_messages(size, lost);
     vec![
-        layer(Color::Talk, 0.5, Ink::Stroke(1.0), Shapes::Lines(ways)),
+        layer(Color::ControlMessage, 0.5, Ink::Stroke(1.0), Shapes::Lines(ways)),
         layer(Color::Fresh, 0.55, Ink::Stroke(size * 0.8), Shapes::Lines(tails)),
-        layer(Color::Talk, 1.0, Ink::Fill, Shapes::Circles(size * 0.65, talking)),
+        layer(Color::ControlMessage, 1.0, Ink::Fill, Shapes::Circles(size * 0.65, talking)),
         layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(size, carrying)),
         rings,
         slashes,
@@ -247,7 +247,7 @@ mod tests {
     fn lost_message_stops_halfway_and_differs_from_down_node() {
         let from = Point::new(0.0, 0.0);
         let to = Point::new(10.0, 0.0);
-        let message = |part, is_lost| Message { from, to, part, is_payload: true, is_lost };
+        let message = |part, is_lost| Message { from, to, progress: part, is_payload: true, is_lost };
         assert_eq!([message(0.9, true).at().x, message(0.9, false).at().x], [5.0, 9.0]);
         let of = |message| messages([message].into_iter(), 8.0, true);
         let is_red = |layer: &Layer| layer.color == Color::Down && !layer.shapes.is_empty();

@@ -10,8 +10,10 @@ use yew::{Callback, NodeRef};
 #[derive(Debug, Default)]
 pub struct Painter {
     canvas: Option<Canvas>,
-    /// The layers currently on the canvas, and whether they were painted with the dark theme.
-    painted: (Vec<Layer>, bool),
+    /// The layers currently on the canvas.
+    layers: Vec<Layer>,
+    /// Whether the layers were painted with the dark theme.
+    is_dark: bool,
     is_resized: Rc<Cell<bool>>,
     _watch: Option<Resized>,
 }
@@ -28,14 +30,16 @@ impl Painter {
             flag.set(true);
             on_resize.iter().for_each(|on_resize| on_resize.emit(()));
         });
-        *self = Self { canvas: Canvas::attach(node), painted: Default::default(), is_resized, _watch };
+        *self = Self { canvas: Canvas::attach(node), layers: Vec::new(), is_dark: false, is_resized, _watch };
     }
 
     /// Resizes the canvas if needed; call this before painting. Returns `true` if the canvas is new or
     /// resized, and therefore blank.
     pub fn fit(&mut self) -> bool {
         let is_blank = self.is_resized.take() && self.canvas.as_mut().map(Canvas::fit).is_some();
-        self.painted.0.retain(|_| !is_blank);
+        if is_blank {
+            self.layers.clear();
+        }
         is_blank
     }
 
@@ -45,12 +49,12 @@ impl Painter {
 
     /// Repaints the canvas, unless the layers and theme are unchanged.
     pub fn paint(&mut self, layers: Vec<Layer>, is_dark: bool) {
-        let wanted = (layers, is_dark);
         if let Some(canvas) = self.canvas.as_mut()
-            && self.painted != wanted
+            && (self.layers != layers || self.is_dark != is_dark)
         {
-            paint(canvas, &wanted.0, Palette::of(is_dark));
-            self.painted = wanted;
+            paint(canvas, &layers, Palette::of(is_dark));
+            self.layers = layers;
+            self.is_dark = is_dark;
         }
     }
 }
@@ -68,7 +72,7 @@ fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
             canvas.words(words.iter().map(|(at, text)| (at.x, at.y, text.as_str())), align, color);
             continue;
         }
-        canvas.begin();
+        canvas.begin_path();
         trace(canvas, &layer.shapes);
         match layer.ink {
             Ink::Fill => canvas.fill(color, layer.alpha),
@@ -128,16 +132,16 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
 
 fn color(palette: &Palette, color: Color) -> &'static str {
     match color {
-        Color::Ground => palette.ground,
+        Color::Ground => palette.background,
         Color::Line => palette.line,
         Color::Muted => palette.muted,
         Color::Alive => palette.alive,
         Color::Suspect => palette.suspect,
         Color::Down => palette.down,
         Color::Left => palette.left,
-        Color::Fresh => palette.fresh,
+        Color::Fresh => palette.has_write,
         Color::FreshSoft => palette.fresh_soft,
-        Color::Talk => palette.control_message,
+        Color::ControlMessage => palette.control_message,
         Color::Focus => palette.focus,
         Color::Band => palette.band,
     }

@@ -4,14 +4,14 @@
 /// The CSS colours of one theme.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Palette {
-    pub ground: &'static str,
+    pub background: &'static str,
     pub muted: &'static str,
     pub line: &'static str,
     pub alive: &'static str,
     pub suspect: &'static str,
     pub down: &'static str,
     pub left: &'static str,
-    pub fresh: &'static str,
+    pub has_write: &'static str,
     pub fresh_soft: &'static str,
     pub control_message: &'static str,
     pub focus: &'static str,
@@ -19,14 +19,14 @@ pub struct Palette {
 }
 
 pub const LIGHT: Palette = Palette {
-    ground: "#ffffff",
+    background: "#ffffff",
     muted: "#545d69",
     line: "#d5dbe3",
     alive: "#5b6470",
     suspect: "#b25e00",
     down: "#b42318",
     left: "#8a8f98",
-    fresh: "#007a5a",
+    has_write: "#007a5a",
     fresh_soft: "#007a5a1f",
     control_message: "#8c97a6",
     focus: "#15191f",
@@ -34,14 +34,14 @@ pub const LIGHT: Palette = Palette {
 };
 
 pub const DARK: Palette = Palette {
-    ground: "#151b23",
+    background: "#151b23",
     muted: "#9ca7b3",
     line: "#2b3542",
     alive: "#9aa4b2",
     suspect: "#f0e442",
     down: "#f97066",
     left: "#8b949e",
-    fresh: "#34d399",
+    has_write: "#34d399",
     fresh_soft: "#34d39926",
     control_message: "#66727f",
     focus: "#e6edf3",

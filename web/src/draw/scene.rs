@@ -13,7 +13,7 @@ pub struct Scene {
     pub nodes: Vec<Node>,
     /// The messages in flight, each with an optional ID. Only messages with an ID can be clicked and
     /// inspected.
-    pub messages: Vec<(Option<u64>, Message)>,
+    pub messages: Vec<SceneMessage>,
     pub inspected: Option<u64>,
     pub selected: Option<u32>,
     /// The nodes to which the selected node is connected.
@@ -23,6 +23,13 @@ pub struct Scene {
     pub path: Vec<(u32, u32)>,
     /// Whether messages are drawn without animation, with a line from sender to receiver.
     pub is_still: bool,
+}
+
+/// A message in flight, and the ID by which it can be selected.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct SceneMessage {
+    pub id: Option<u64>,
+    pub message: Message,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,16 +55,17 @@ impl Scene {
             arrows.push((from, to));
             arrows.extend(head(from, to, 7.0));
         }
-        let inspected =
-            self.inspected.and_then(|_| self.messages.iter().find(|(id, _)| *id == self.inspected));
-        let inspected = inspected.map(|(_, message)| message.at());
+        let inspected = self
+            .inspected
+            .and_then(|_| self.messages.iter().find(|SceneMessage { id, .. }| *id == self.inspected));
+        let inspected = inspected.map(|SceneMessage { message, .. }| message.at());
         let mut between = vec![
             layer(Color::Focus, 0.55, Ink::Stroke(1.25), Shapes::Lines(links)),
             layer(Color::Fresh, 1.0, Ink::Stroke(2.5), Shapes::Lines(arrows)),
             circle(Color::Focus, 1.75, nodes::message_size(radius) + 4.0, inspected),
         ];
         between.extend(nodes::messages(
-            self.messages.iter().map(|(_, message)| *message),
+            self.messages.iter().map(|SceneMessage { message, .. }| *message),
             radius,
             !self.is_still,
         ));
@@ -71,8 +79,10 @@ impl Scene {
     /// Returns the node or message at `point`. A node directly under the point has priority, then a nearby
     /// message, and then a node within `slack` pixels.
     pub fn hit(&self, figure: &Figure, point: Point, slack: f32) -> Option<Hit> {
-        let near =
-            self.messages.iter().filter_map(|(id, message)| Some((message.at().distance(point), (*id)?)));
+        let near = self
+            .messages
+            .iter()
+            .filter_map(|SceneMessage { id, message }| Some((message.at().distance(point), (*id)?)));
         let message = near.min_by(|a, b| a.0.total_cmp(&b.0)).filter(|(away, _)| *away <= MESSAGE_REACH_PX);
         let node = figure.layout.hit(point, if message.is_some() { 1.0 } else { slack });
         node.map(Hit::Node).or(message.map(|(_, id)| Hit::Message(id)))

@@ -15,11 +15,11 @@ pub struct Diagram {
     pub messages: Vec<Message>,
     /// Events that are drawn as a symbol on one node's timeline. Each has the lane index, the time, and the
     /// node state and write state that determine the symbol.
-    pub signs: Vec<(usize, u64, State, WriteState)>,
+    pub node_events: Vec<NodeEvent>,
     /// The time and label of each cluster-wide event, such as a network partition.
-    pub borders: Vec<(u64, String)>,
+    pub cluster_events: Vec<ClusterEvent>,
     /// The time before which no data is available, and the explanation shown in that part of the diagram.
-    pub unknown: Option<(u64, &'static str)>,
+    pub unknown_period: Option<UnknownPeriod>,
     /// The index in `lanes` of the node that the user has selected, if any.
     pub selected: Option<usize>,
     /// The ID of the message that the user is inspecting.
@@ -33,6 +33,29 @@ pub struct Diagram {
     pub size: (f32, f32),
     /// The top margin in pixels, reserved for text that is shown over the canvas.
     pub top: f32,
+}
+
+/// The initial period for which the messages are not known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnknownPeriod {
+    pub until_us: u64,
+    pub label: &'static str,
+}
+
+/// A labelled line across all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterEvent {
+    pub at_us: u64,
+    pub label: String,
+}
+
+/// A symbol on the line of one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeEvent {
+    pub lane: usize,
+    pub at_us: u64,
+    pub state: State,
+    pub write: WriteState,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -66,7 +89,7 @@ pub struct Message {
     /// The time at which the message was sent, if known.
     pub sent_us: Option<u64>,
     /// The time at which the message arrived or is scheduled to arrive, if known.
-    pub came_us: Option<u64>,
+    pub arrival_us: Option<u64>,
     /// Whether this kind of message can carry writes.
     pub is_payload: bool,
     pub is_lost: bool,
@@ -104,19 +127,19 @@ const MOMENT_PX: f32 = 52.0;
 #[derive(Clone, Copy, Debug)]
 struct Scale {
     left: f32,
-    wide: f32,
+    width: f32,
     now_us: u64,
     window_us: u64,
 }
 
 impl Scale {
     fn right(self) -> f32 {
-        self.left + self.wide
+        self.left + self.width
     }
 
     fn x(self, at_us: u64) -> f32 {
         let since_us = self.now_us as f64 - at_us as f64;
-        self.left + self.wide * (1.0 - since_us / self.window_us.max(1) as f64) as f32
+        self.left + self.width * (1.0 - since_us / self.window_us.max(1) as f64) as f32
     }
 
     /// Returns the x coordinate of the time `at_us`, clamped to the visible range.
@@ -129,8 +152,8 @@ impl Diagram {
     fn scale(&self) -> Scale {
         let longest = self.lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
         let left = NAME_PX + longest as f32 * CHAR_PX;
-        let wide = (self.size.0 - left - RIGHT).max(10.0);
-        Scale { left, wide, now_us: self.now_us, window_us: self.window_us }
+        let width = (self.size.0 - left - RIGHT).max(10.0);
+        Scale { left, width, now_us: self.now_us, window_us: self.window_us }
     }
 
     fn gap(&self) -> f32 {
@@ -148,21 +171,21 @@ impl Diagram {
     /// Returns the endpoints of the visible part of a message's line, and whether the message has arrived.
     /// Returns `None` if the message is outside the displayed time range.
     fn message_line(&self, scale: Scale, message: &Message) -> Option<(Point, Point, bool)> {
-        let known_us = message.sent_us.or(message.came_us)?;
+        let known_us = message.sent_us.or(message.arrival_us)?;
         let sent_us = message.sent_us.unwrap_or(known_us);
         // The sender's and receiver's clocks can differ. Clamp the arrival time so that a message never
         // arrives before it was sent.
-        let came_us = message.came_us.unwrap_or(known_us).max(sent_us);
-        if came_us.saturating_add(self.window_us) < self.now_us || sent_us > self.now_us {
+        let arrival_us = message.arrival_us.unwrap_or(known_us).max(sent_us);
+        if arrival_us.saturating_add(self.window_us) < self.now_us || sent_us > self.now_us {
             return None;
         }
-        let gone = match came_us <= self.now_us {
+        let gone = match arrival_us <= self.now_us {
             true => 1.0,
-            false => (self.now_us - sent_us) as f32 / (came_us - sent_us) as f32,
+            false => (self.now_us - sent_us) as f32 / (arrival_us - sent_us) as f32,
         };
         let part = gone.min(if message.is_lost { LOST_AT } else { 1.0 });
         let from = Point::new(scale.x(sent_us), self.y(message.lanes.0));
-        let to = from.toward(Point::new(scale.x(came_us), self.y(message.lanes.1)), part);
+        let to = from.toward(Point::new(scale.x(arrival_us), self.y(message.lanes.1)), part);
         if to.x < scale.left {
             return None;
         }
@@ -192,22 +215,22 @@ impl Diagram {
     /// Returns the diagram's drawing layers, from bottom to top.
     pub fn layers(&self) -> Vec<Layer> {
         let scale = self.scale();
-        let mut layers = self.moments(scale);
+        let mut layers = self.time_axis_layers(scale);
         layers.extend(self.phases(scale));
-        layers.extend(self.slants(scale));
-        layers.extend(self.happened(scale));
+        layers.extend(self.message_layers(scale));
+        layers.extend(self.event_layers(scale));
         layers.retain(|layer| !layer.shapes.is_empty());
         layers
     }
 
     /// Returns the drawing layers for the time axis, and for the marker of the time range for which no data
     /// is available.
-    fn moments(&self, scale: Scale) -> Vec<Layer> {
+    fn time_axis_layers(&self, scale: Scale) -> Vec<Layer> {
         let left = scale.left;
         let bottom = self.bottom();
         // A time of day is about twice as wide as a number of seconds.
         let label_px = if matches!(self.clock, Clock::TimeOfDay(_)) { 2.0 * MOMENT_PX } else { MOMENT_PX };
-        let most = (scale.wide / label_px).max(1.0) as u64;
+        let most = (scale.width / label_px).max(1.0) as u64;
         let mut step = step_us(self.window_us);
         while self.window_us / step > most {
             step *= 2;
@@ -234,7 +257,7 @@ impl Diagram {
         }
         let mut unknown = Vec::new();
         let mut why = Vec::new();
-        if let Some((until_us, words)) = self.unknown {
+        if let Some(UnknownPeriod { until_us, label: words }) = self.unknown_period {
             let until = scale.x(until_us).min(scale.right());
             if until > left {
                 unknown.push((Point::new(left, self.top), Point::new(until, bottom)));
@@ -298,7 +321,7 @@ impl Diagram {
         (self.gap() * 0.2).clamp(1.5, 4.0)
     }
 
-    fn slants(&self, scale: Scale) -> Vec<Layer> {
+    fn message_layers(&self, scale: Scale) -> Vec<Layer> {
         let mut control_lines = Vec::new();
         let mut carrying = Vec::new();
         let mut heads = Vec::new();
@@ -314,7 +337,7 @@ impl Diagram {
             if self.inspected_message == Some(message.id) {
                 chosen.push((from, to));
             }
-            match (message.is_lost, message.is_payload, message.came_us.is_some()) {
+            match (message.is_lost, message.is_payload, message.arrival_us.is_some()) {
                 (true, ..) => {
                     lost.push((from, to));
                     lost_ends.push(to);
@@ -338,9 +361,9 @@ impl Diagram {
         let [rings, slashes] = super::nodes::lost_messages(3.5, lost_ends);
         vec![
             layer(Color::Focus, 0.35, Ink::Stroke(6.0), Shapes::Lines(chosen)),
-            layer(Color::Talk, 0.7, Ink::Stroke(1.0), Shapes::Lines(control_lines)),
-            layer(Color::Talk, 1.0, Ink::Stroke(1.0), Shapes::Lines(talk_heads)),
-            layer(Color::Talk, 0.7, Ink::Dashed(1.0), Shapes::Lines(open_talk)),
+            layer(Color::ControlMessage, 0.7, Ink::Stroke(1.0), Shapes::Lines(control_lines)),
+            layer(Color::ControlMessage, 1.0, Ink::Stroke(1.0), Shapes::Lines(talk_heads)),
+            layer(Color::ControlMessage, 0.7, Ink::Dashed(1.0), Shapes::Lines(open_talk)),
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(carrying)),
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(heads)),
             layer(Color::Fresh, 1.0, Ink::Dashed(1.5), Shapes::Lines(open)),
@@ -352,23 +375,24 @@ impl Diagram {
 
     /// Returns the drawing layers for events on single nodes, for cluster-wide events such as partitions, and
     /// for the state symbol at the right end of each node's timeline.
-    fn happened(&self, scale: Scale) -> Vec<Layer> {
+    fn event_layers(&self, scale: Scale) -> Vec<Layer> {
         let left = scale.left;
         let right = scale.right();
         let is_in = |at_us: u64| (left..=right).contains(&scale.x(at_us));
-        let borders = || self.borders.iter().filter(|(at_us, _)| is_in(*at_us));
-        let line = |(at_us, _): &(u64, String)| {
+        let borders = || self.cluster_events.iter().filter(|ClusterEvent { at_us, .. }| is_in(*at_us));
+        let line = |ClusterEvent { at_us, .. }: &ClusterEvent| {
             let x = scale.x(*at_us);
             (Point::new(x, self.top), Point::new(x, self.bottom()))
         };
-        let words =
-            borders().map(|(at_us, what)| (Point::new(scale.x(*at_us), self.top - 10.0), what.clone()));
-        let sign = |(lane, at_us, state, write): &(usize, u64, State, WriteState)| Node {
+        let words = borders().map(|ClusterEvent { at_us, label: what }| {
+            (Point::new(scale.x(*at_us), self.top - 10.0), what.clone())
+        });
+        let sign = |NodeEvent { lane, at_us, state, write }: &NodeEvent| Node {
             at: Point::new(scale.x(*at_us), self.y(*lane)),
             state: *state,
             write: *write,
         };
-        let signs: Vec<Node> = self.signs.iter().filter(|sign| is_in(sign.1)).map(sign).collect();
+        let signs: Vec<Node> = self.node_events.iter().filter(|sign| is_in(sign.at_us)).map(sign).collect();
         let end = |(lane, of): (usize, &Lane)| {
             let at = Point::new(right + RIGHT / 2.0, self.y(lane));
             Some(Node { at, state: of.end?, write: WriteState::Lacks })
@@ -411,8 +435,8 @@ mod tests {
 
     const S: u64 = 1_000_000;
 
-    fn message(id: u64, sent_us: Option<u64>, came_us: Option<u64>, is_lost: bool) -> Message {
-        Message { id, lanes: (0, 2), sent_us, came_us, is_payload: true, is_lost }
+    fn message(id: u64, sent_us: Option<u64>, arrival_us: Option<u64>, is_lost: bool) -> Message {
+        Message { id, lanes: (0, 2), sent_us, arrival_us, is_payload: true, is_lost }
     }
 
     fn diagram(messages: Vec<Message>) -> Diagram {
@@ -430,19 +454,20 @@ mod tests {
     #[test]
     fn message_slants_only_if_both_times_are_known() {
         let diagram = diagram(Vec::new());
-        let message_line =
-            |sent_us, came_us| diagram.message_line(diagram.scale(), &message(1, sent_us, came_us, false));
+        let message_line = |sent_us, arrival_us| {
+            diagram.message_line(diagram.scale(), &message(1, sent_us, arrival_us, false))
+        };
         let (from, to, is_there) = message_line(Some(12 * S), Some(13 * S)).expect("the message is visible");
         assert!(is_there);
-        assert!((to.x - from.x - diagram.scale().wide / 10.0).abs() < 0.1);
+        assert!((to.x - from.x - diagram.scale().width / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
         let (from, to, _) = message_line(None, Some(15 * S)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "the send time is unknown");
         let (from, to, _) = message_line(Some(16 * S), Some(16 * S - 9)).expect("the message is visible");
         assert!((from.x - to.x).abs() < 0.01, "a message cannot arrive before it is sent");
         assert_eq!(message_line(Some(2 * S), None), None, "the message is before the window");
-        for (sent_us, came_us) in [(Some(20 * S), None), (None, Some(20 * S))] {
-            let (from, to, _) = message_line(sent_us, came_us).expect("the message is visible");
+        for (sent_us, arrival_us) in [(Some(20 * S), None), (None, Some(20 * S))] {
+            let (from, to, _) = message_line(sent_us, arrival_us).expect("the message is visible");
             assert_eq!(
                 (from.y, to.y),
                 (diagram.y(0), diagram.y(2)),
@@ -456,8 +481,8 @@ mod tests {
     #[test]
     fn in_flight_and_lost_messages_end_early() {
         let diagram = diagram(Vec::new());
-        let message_line = |came_us, is_lost| {
-            diagram.message_line(diagram.scale(), &message(1, Some(19 * S), Some(came_us), is_lost))
+        let message_line = |arrival_us, is_lost| {
+            diagram.message_line(diagram.scale(), &message(1, Some(19 * S), Some(arrival_us), is_lost))
         };
         let (_, to, is_there) = message_line(21 * S, false).expect("the message is visible");
         assert!(!is_there);

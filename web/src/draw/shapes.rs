@@ -20,7 +20,7 @@ pub enum Color {
     /// The fill colour under the curve that shows how many nodes have a write.
     FreshSoft,
     /// The colour for messages that carry no writes.
-    Talk,
+    ControlMessage,
     /// The colour that highlights the selected node or message.
     Focus,
     /// The colour of the chart area that shows the range of results over many random seeds.
@@ -116,6 +116,6 @@ pub fn head(from: Point, to: Point, size: f32) -> [(Point, Point); 2] {
     let angle = (to.y - from.y).atan2(to.x - from.x);
     [0.5, -0.5].map(|turn: f32| {
         let back = angle + std::f32::consts::PI + turn;
-        (to, to.beside(back, size))
+        (to, to.offset_by_angle(back, size))
     })
 }

@@ -44,7 +44,7 @@ impl Symbol {
             Self::Lost => return message_symbol(true, true),
             Self::Arrow(color, ink) => {
                 let head = Shapes::Lines(head(from, to, 6.0).to_vec());
-                return sign(&[layer(color, 1.0, ink, line), layer(color, 1.0, Ink::Stroke(1.75), head)]);
+                return to_svg(&[layer(color, 1.0, ink, line), layer(color, 1.0, Ink::Stroke(1.75), head)]);
             }
             Self::Line(color, ink) => (color, ink, line),
             Self::Circle(color, ink) => (color, ink, Shapes::Circles(6.5, vec![from.toward(to, 0.5)])),
@@ -52,13 +52,13 @@ impl Symbol {
                 (color, ink, Shapes::Boxes(vec![(Point::new(2.5, 2.5), Point::new(13.5, 13.5))]))
             }
         };
-        sign(&[layer(color, 1.0, ink, shapes)])
+        to_svg(&[layer(color, 1.0, ink, shapes)])
     }
 }
 
 pub fn node_symbol(state: State, write: WriteState) -> Html {
     let at = Point::new(SIDE / 2.0, SIDE / 2.0);
-    sign(&nodes(&[Node { at, state, write }], 6.0))
+    to_svg(&nodes(&[Node { at, state, write }], 6.0))
 }
 
 pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
@@ -72,11 +72,11 @@ pub fn message_symbol(is_payload: bool, is_lost: bool) -> Html {
         (false, false) => SIDE / 2.0,
     };
     let to = Point::new(to, from.y);
-    sign(&messages([Message { from, to, part: 1.0, is_payload, is_lost }].into_iter(), 7.0, true))
+    to_svg(&messages([Message { from, to, progress: 1.0, is_payload, is_lost }].into_iter(), 7.0, true))
 }
 
 /// Renders drawing layers as a square SVG image whose sides are `SIDE` pixels long.
-pub fn sign(layers: &[Layer]) -> Html {
+pub fn to_svg(layers: &[Layer]) -> Html {
     let seen = layers
         .iter()
         .filter(|layer| !layer.shapes.is_empty() && (layer.color, layer.ink) != (Color::Ground, Ink::Fill));
@@ -92,7 +92,7 @@ fn path(layer: &Layer) -> Html {
         Color::Fresh => "var(--fresh)",
         Color::Band => "var(--write)",
         Color::Ground => "var(--surface)",
-        Color::Talk => "var(--talk)",
+        Color::ControlMessage => "var(--talk)",
         Color::Suspect => "var(--suspect)",
         Color::Down => "var(--down)",
         Color::Left => "var(--left)",

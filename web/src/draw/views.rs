@@ -39,7 +39,7 @@ pub enum Form {
 struct Entry {
     kind: ViewKind,
     /// The name that identifies the view in URLs.
-    word: &'static str,
+    url_name: &'static str,
     title: &'static str,
     form: Form,
 }
@@ -47,15 +47,15 @@ struct Entry {
 /// All views, in the order of the [`ViewKind`] variants. The shortcut keys `1`, `2` and so on select them in
 /// this order.
 const VIEWS: &[Entry] = &[
-    Entry { kind: ViewKind::Ring, word: "ring", title: "Ring", form: Form::Positions },
-    Entry { kind: ViewKind::Tree, word: "tree", title: "Broadcast tree", form: Form::Positions },
-    Entry { kind: ViewKind::Propagation, word: "way", title: "Propagation tree", form: Form::Positions },
-    Entry { kind: ViewKind::Grid, word: "grid", title: "Grid", form: Form::Positions },
-    Entry { kind: ViewKind::Matrix, word: "matrix", title: "Membership matrix", form: Form::Matrix },
-    Entry { kind: ViewKind::Sequence, word: "space-time", title: "Sequence diagram", form: Form::Lanes },
-    Entry { kind: ViewKind::Table, word: "table", title: "Table", form: Form::Table },
-    Entry { kind: ViewKind::Writes, word: "writes", title: "Write matrix", form: Form::Matrix },
-    Entry { kind: ViewKind::Zones, word: "zones", title: "Zones", form: Form::Positions },
+    Entry { kind: ViewKind::Ring, url_name: "ring", title: "Ring", form: Form::Positions },
+    Entry { kind: ViewKind::Tree, url_name: "tree", title: "Broadcast tree", form: Form::Positions },
+    Entry { kind: ViewKind::Propagation, url_name: "way", title: "Propagation tree", form: Form::Positions },
+    Entry { kind: ViewKind::Grid, url_name: "grid", title: "Grid", form: Form::Positions },
+    Entry { kind: ViewKind::Matrix, url_name: "matrix", title: "Membership matrix", form: Form::Matrix },
+    Entry { kind: ViewKind::Sequence, url_name: "space-time", title: "Sequence diagram", form: Form::Lanes },
+    Entry { kind: ViewKind::Table, url_name: "table", title: "Table", form: Form::Table },
+    Entry { kind: ViewKind::Writes, url_name: "writes", title: "Write matrix", form: Form::Matrix },
+    Entry { kind: ViewKind::Zones, url_name: "zones", title: "Zones", form: Form::Positions },
 ];
 
 impl ViewKind {
@@ -64,7 +64,7 @@ impl ViewKind {
     }
 
     pub fn as_str(self) -> &'static str {
-        VIEWS[self as usize].word
+        VIEWS[self as usize].url_name
     }
 
     pub fn title(self) -> &'static str {

@@ -41,7 +41,7 @@ pub struct Discs {
     pub centers: Vec<Point>,
     pub radius: f32,
     /// The centre position and text of each caption.
-    pub words: Vec<(Point, String)>,
+    pub labels: Vec<(Point, String)>,
 }
 
 impl Zones {
@@ -76,8 +76,10 @@ impl Zones {
             sizes[*zone] += 1.0;
         }
         let place = |(zone, turn): (&usize, f32)| {
-            center(*zone)
-                .beside(turn * GOLDEN_ANGLE, radius * 0.88 * ((turn + 0.5) / (sizes[*zone] + 0.5)).sqrt())
+            center(*zone).offset_by_angle(
+                turn * GOLDEN_ANGLE,
+                radius * 0.88 * ((turn + 0.5) / (sizes[*zone] + 0.5)).sqrt(),
+            )
         };
         let node_radius = (radius * 0.4 / sizes.iter().copied().fold(1.0, f32::max).sqrt()).clamp(1.5, 10.0);
         let mut layout = Layout {
@@ -94,13 +96,13 @@ impl Zones {
         });
         let mut words: Vec<_> = words.collect();
         for outlier in outliers {
-            let at = centers[zones[outlier.node]].beside(outlier.angle, radius * outlier.distance);
+            let at = centers[zones[outlier.node]].offset_by_angle(outlier.angle, radius * outlier.distance);
             let at =
                 Point::new(at.x.min(width - EDGE_PX).max(EDGE_PX), at.y.min(height - EDGE_PX).max(EDGE_PX));
             words.push((Point::new(at.x, at.y - node_radius - 11.0), outlier.label.clone()));
             layout.nodes[outlier.node] = at;
         }
-        (Discs { words, centers, radius }, layout)
+        (Discs { labels: words, centers, radius }, layout)
     }
 }
 

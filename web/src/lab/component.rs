@@ -3,6 +3,7 @@
 use super::link;
 use super::model::action::Action;
 use super::model::keys::{self, OTHER_ID};
+use super::model::setup_history::RuntimeSettings;
 use super::model::state::{LinkNote, Simulation};
 use super::model::story::Move;
 use super::pointer::Drag;
@@ -44,11 +45,18 @@ pub struct LabProps {
     /// The latest input from another dashboard section. Its sequence number ensures that each input is
     /// applied once.
     #[prop_or_default]
-    pub input: Option<(u32, LabInput)>,
+    pub input: Option<NumberedInput>,
     /// The query string of the dashboard's current URL.
     pub query: AttrValue,
     /// Updates the URL query. If the flag is `true`, a browser history entry is added.
     pub on_query: Callback<(AttrValue, bool)>,
+}
+
+/// An input with a number that distinguishes it from an equal, earlier input.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NumberedInput {
+    pub sequence: u32,
+    pub input: LabInput,
 }
 
 /// Data that other sections pass to the Lab.
@@ -204,7 +212,7 @@ impl Lab {
         let plays_from_us = match &action {
             _ if self.driver.reduced_motion => None,
             Action::Preset(_) | Action::StartOver => Some(0),
-            Action::TakeOver(handoff) if handoff.model_of.is_none() => Some(handoff.from_us),
+            Action::TakeOver(handoff) if handoff.model_description.is_none() => Some(handoff.from_us),
             _ => None,
         };
         let is_embedded_link = matches!(action, Action::OpenLink(Ok(_))) && page::is_embedded();
@@ -260,7 +268,7 @@ impl Lab {
         let opens_prompt = matches!(action, Action::PromptOther(_));
         let submits_prompt = matches!(action, Action::OtherNamed);
         self.dispatch(action);
-        match self.sim.form.between {
+        match self.sim.form.pending_link_fault {
             Some(_) if opens_prompt => self.driver.focus = Some(OTHER_ID),
             None if submits_prompt => self.driver.focus = Some(RING_ID),
             _ => {}
@@ -286,9 +294,9 @@ impl Lab {
                     self.theory = self.predict().map(Rc::new);
                 }
             }
-            Report::Rejected(why) => self.sim.viewer.refused = Some(why),
+            Report::Rejected(why) => self.sim.viewer.rejection = Some(why),
             Report::Record(record) => self.on_record(ctx, *record),
-            Report::TraceHash { id, hash } => self.hook.answer(id, hash),
+            Report::TraceHash { id, hash } => self.hook.resolve(id, hash),
             Report::Idle => needs_render = false,
             Report::Opened { .. } | Report::Replayed(_) => {
                 self.driver.error = Some("unexpected response from the worker".to_owned())
@@ -303,7 +311,8 @@ impl Lab {
     /// Predicts the propagation of the latest write, from the settings that were in effect at its time.
     fn predict(&self) -> Option<TheoryLine> {
         let latest = &self.sim.viewer.latest;
-        let (tuning, network) = self.sim.settings_at(latest.spread.since_us.unwrap_or(latest.now_us))?;
+        let RuntimeSettings { tuning, network } =
+            self.sim.settings_at(latest.spread.since_us.unwrap_or(latest.now_us))?;
         theory_line::line(latest.spread.up, &tuning, &network, latest.spread.has_cuts())
     }
 
@@ -320,7 +329,7 @@ impl Lab {
             self.idle_timer = Some(Timeout::new(REST_AFTER_MS, move || link.send_message(Msg::Rest)));
         }
         if props.query != self.url.query {
-            if link::part(&props.query) != link::part(&self.url.query) {
+            if link::run_parameters(&props.query) != link::run_parameters(&self.url.query) {
                 self.open_link(&props.query);
             }
             self.apply_query(&props.query);
@@ -330,10 +339,10 @@ impl Lab {
 
     fn apply_input(&mut self, ctx: &Context<Self>) {
         match &ctx.props().input {
-            Some((_, LabInput::Cluster(handoff))) => {
+            Some(NumberedInput { input: LabInput::Cluster(handoff), .. }) => {
                 self.dispatch(Action::TakeOver(Box::new((**handoff).clone())))
             }
-            Some((_, LabInput::Run(query))) => {
+            Some(NumberedInput { input: LabInput::Run(query), .. }) => {
                 self.open_link(query);
                 self.apply_query(query);
                 ctx.props().on_query.emit((query.clone(), false));

@@ -4,7 +4,7 @@
 use crate::format::{group, seconds};
 use crate::lab::model::presets;
 use crate::packed::{pack, unpack};
-use crate::protocol::Operation;
+use crate::protocol::{Operation, TimedOperation};
 use crate::route;
 use crate::setup::Setup;
 use rumormill_sim::scenario::ACTS_MAX;
@@ -43,7 +43,7 @@ pub struct Recipe {
     /// The name of the preset on which the cluster settings are based, or an empty string.
     pub preset: String,
     /// A description of the real cluster from which the settings were copied, if any.
-    pub model_of: Option<String>,
+    pub model_description: Option<String>,
 }
 
 /// The contents of a link: a simulation run and the time at which to open it.
@@ -53,7 +53,7 @@ pub struct Shared {
     pub recipe: Recipe,
     /// The simulation's actions, such as writes and faults, each with its time in microseconds from the
     /// start.
-    pub acts: Vec<(u64, Operation)>,
+    pub acts: Vec<TimedOperation>,
     /// The simulated time at which the link opens, in microseconds.
     pub at_us: u64,
 }
@@ -63,7 +63,7 @@ pub struct Shared {
 pub struct Opened {
     pub shared: Shared,
     /// A message for the user that describes the unreadable parts of the link, or an empty string.
-    pub lost: String,
+    pub damage_note: String,
 }
 
 /// Encodes a simulation run as a URL query. If [`read`] could not restore the run completely, returns an
@@ -99,7 +99,7 @@ pub fn without(query: &str) -> String {
 }
 
 /// Returns only those parameters of `query` that encode a shared simulation run.
-pub fn part(query: &str) -> String {
+pub fn run_parameters(query: &str) -> String {
     route::partition(query, &NAMES).0.join("&")
 }
 
@@ -115,7 +115,7 @@ pub fn in_file(bytes: &[u8]) -> Option<&str> {
 pub fn read(query: &str) -> Option<Result<Opened, String>> {
     let value = |name: &str| route::value(query, name);
     let Some(run) = value("run") else {
-        let is_rest = !part(query).is_empty();
+        let is_rest = !run_parameters(query).is_empty();
         return is_rest.then(|| {
             Err("The link has no setup. Check that you copied the whole link. The current run is unchanged."
                 .to_owned())
@@ -142,7 +142,7 @@ fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
         format!("The link's setup is invalid: {} The current run is unchanged.", errors.join(" "))
     })?;
     let mut lost = Vec::new();
-    let read: Option<Vec<(u64, Operation)>> = acts.and_then(|acts| unpack(acts, ACTS_BYTES_MAX));
+    let read: Option<Vec<TimedOperation>> = acts.and_then(|acts| unpack(acts, ACTS_BYTES_MAX));
     let read = read.filter(|acts| acts.len() <= ACTS_MAX);
     if read.is_none() {
         lost.push("The link's actions are corrupt or truncated, so the cluster opens without them.");
@@ -159,7 +159,7 @@ fn decode(run: &str, acts: Option<&str>, at_us: Option<&str>) -> Result<Opened, 
     // state at the link's time would differ from the state that was shared.
     let at_us = if read.is_some() { read_at_us.unwrap_or(0) } else { 0 };
     let shared = Shared { recipe, acts: read.unwrap_or_default(), at_us };
-    Ok(Opened { shared, lost: lost.join(" ") })
+    Ok(Opened { shared, damage_note: lost.join(" ") })
 }
 
 impl Recipe {
@@ -178,14 +178,20 @@ mod tests {
 
     fn shared() -> Shared {
         let preset = presets::find("partition").expect("the item exists");
-        let recipe = Recipe { setup: preset.setup.clone(), preset: preset.name.into(), model_of: None };
+        let recipe =
+            Recipe { setup: preset.setup.clone(), preset: preset.name.into(), model_description: None };
         // Include actions that set every gossip and network setting, to test that old links keep these values
         // when the defaults change.
-        let tuned =
-            vec![(9_700_000, Operation::Tune(recipe.setup.scenario().expect("a valid setup").tuning))];
-        let network = vec![(9_700_000, Operation::Network(Network::default()))];
-        let by_hand = vec![(9_500_000, Operation::Crash(3)), (9_600_000, Operation::Cut(vec![3, 7]))];
-        let acts = [preset.script.clone(), by_hand, tuned, network].concat();
+        let tuned = vec![TimedOperation::new(
+            9_700_000,
+            Operation::Tune(recipe.setup.scenario().expect("a valid setup").tuning),
+        )];
+        let network = vec![TimedOperation::new(9_700_000, Operation::Network(Network::default()))];
+        let is_manual = vec![
+            TimedOperation::new(9_500_000, Operation::Crash(3)),
+            TimedOperation::new(9_600_000, Operation::Cut(vec![3, 7])),
+        ];
+        let acts = [preset.script.clone(), is_manual, tuned, network].concat();
         Shared { recipe, acts, at_us: 9_700_000 }
     }
 
@@ -195,7 +201,7 @@ mod tests {
 
     fn lost(query: &str) -> String {
         match read(query) {
-            Some(Ok(opened)) => opened.lost,
+            Some(Ok(opened)) => opened.damage_note,
             other => panic!("{query}: {other:?}"),
         }
     }
@@ -224,9 +230,9 @@ mod tests {
         let query = written(&shared());
         assert!(query.len() < 900, "{} characters", query.len());
         let looked = format!("{query}&view=grid&sel=3");
-        assert_eq!(read(&looked), Some(Ok(Opened { shared: shared(), lost: String::new() })));
-        assert_eq!((without(&looked).as_str(), part(&looked)), ("view=grid&sel=3", query));
-        assert_eq!((read("view=grid"), part("view=grid")), (None, String::new()));
+        assert_eq!(read(&looked), Some(Ok(Opened { shared: shared(), damage_note: String::new() })));
+        assert_eq!((without(&looked).as_str(), run_parameters(&looked)), ("view=grid&sel=3", query));
+        assert_eq!((read("view=grid"), run_parameters("view=grid")), (None, String::new()));
     }
 
     #[test]
@@ -242,7 +248,12 @@ mod tests {
     #[test]
     fn old_link_still_opens() {
         let opened = read(OLD).expect("the query contains a run").expect("the input is valid");
-        assert_eq!(opened.lost, "", "increment VERSION if the encoding changed: {}", written(&shared()));
+        assert_eq!(
+            opened.damage_note,
+            "",
+            "increment VERSION if the encoding changed: {}",
+            written(&shared())
+        );
         assert_eq!(opened.shared.recipe, shared().recipe);
         assert_eq!(opened.shared.acts[..8], shared().acts[..8]);
         // These were the defaults when the old link was created. They are written out so that the test does
@@ -272,7 +283,10 @@ mod tests {
             reorder_ppm: 0,
             bandwidth_bytes_per_s: 0,
         };
-        let tuned = [(9_700_000, Operation::Tune(tuning)), (9_700_000, Operation::Network(network))];
+        let tuned = [
+            TimedOperation::new(9_700_000, Operation::Tune(tuning)),
+            TimedOperation::new(9_700_000, Operation::Network(network)),
+        ];
         assert_eq!(opened.shared.acts[8..], tuned);
         assert_eq!(written(&opened.shared), OLD, "the link round-trips");
     }
@@ -281,26 +295,27 @@ mod tests {
     fn link_at_limits_round_trips_and_larger_is_rejected() {
         let mut most = shared();
         most.at_us = AT_US_MAX;
-        most.acts = vec![(9_500_000, Operation::Crash(3)); ACTS_MAX];
-        let opened = Opened { shared: most.clone(), lost: String::new() };
+        most.acts = vec![TimedOperation::new(9_500_000, Operation::Crash(3)); ACTS_MAX];
+        let opened = Opened { shared: most.clone(), damage_note: String::new() };
         assert_eq!(read(&written(&most)), Some(Ok(opened)));
         let refusal = |shared: &Shared| write(shared).expect_err("the run exceeds a limit");
         assert!(
             refusal(&Shared { at_us: AT_US_MAX + 1, ..most.clone() })
                 .contains("simulates the run up to that time")
         );
-        most.acts.push((9_500_000, Operation::Heal));
+        most.acts.push(TimedOperation::new(9_500_000, Operation::Heal));
         assert!(refusal(&most).starts_with("The run has 10,001 actions"));
         // Each of these actions, which partitions 500 of 1,000 nodes from the rest, takes about 900 bytes.
-        let cuts = |count| vec![(9_500_000, Operation::Cut((500..1_000).collect())); count];
+        let cuts =
+            |count| vec![TimedOperation::new(9_500_000, Operation::Cut((500..1_000).collect())); count];
         most.acts = cuts(900);
         assert!(write(&most).is_ok_and(|query| {
-            read(&query).is_some_and(|read| read.is_ok_and(|opened| opened.lost.is_empty()))
+            read(&query).is_some_and(|read| read.is_ok_and(|opened| opened.damage_note.is_empty()))
         }));
         most.acts = cuts(2_000);
         assert!(refusal(&most).contains("1,000,000 bytes"));
         most.acts.clear();
-        most.recipe.model_of = Some("x".repeat(RECIPE_BYTES_MAX));
+        most.recipe.model_description = Some("x".repeat(RECIPE_BYTES_MAX));
         assert!(refusal(&most).contains("setup is too large"));
     }
 

@@ -32,7 +32,7 @@ impl Drag {
         let Some(node) = self.node else { return false };
         self.has_moved |= self.from.distance(at) > HIT_SLACK_PX;
         if self.has_moved {
-            canvases.moving = viewer.move_to(node, at, &canvases.figure.discs);
+            canvases.pending_move = viewer.move_to(node, at, &canvases.figure.discs);
         }
         self.has_moved
     }
@@ -40,6 +40,6 @@ impl Drag {
     /// Ends the drag, and returns the operation that moves the node.
     pub(super) fn release(&mut self, canvases: &mut Canvases) -> Option<Operation> {
         self.node = None;
-        canvases.moving.take()
+        canvases.pending_move.take()
     }
 }

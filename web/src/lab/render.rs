@@ -59,7 +59,7 @@ impl Lab {
 fn banner(sim: &Simulation, on_share: Callback<()>, on: &Callback<Action>) -> Html {
     html! {
         <>
-            if let Some(description) = &sim.origin.model_of {
+            if let Some(description) = &sim.origin.model_description {
                 <p class="lab-model" data-testid="lab-model">
                     <b>{ "This is a model, not a prediction. " }</b>{ description }
                 </p>

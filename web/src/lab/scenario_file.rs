@@ -20,7 +20,7 @@ pub struct Changed;
 /// Returns the contents of a scenario file: `comments`, a comment line with the checksum of `scenario`, and
 /// then `scenario` itself.
 pub fn write(comments: &str, scenario: &str) -> String {
-    format!("{comments}{SUM}{:08x}\n{scenario}", sum(scenario))
+    format!("{comments}{SUM}{:08x}\n{scenario}", content_checksum(scenario))
 }
 
 /// Returns the URL query of the link in a scenario file, or `None` if the file was not saved by the Lab.
@@ -29,14 +29,14 @@ pub fn run_in(file: &[u8]) -> Option<Result<&str, Changed>> {
     let query = link::in_file(file)?;
     let text = String::from_utf8_lossy(file);
     let is_same = match text.lines().find_map(|line| line.strip_prefix(SUM)) {
-        Some(written) => u32::from_str_radix(written.trim(), 16) == Ok(sum(&text)),
+        Some(written) => u32::from_str_radix(written.trim(), 16) == Ok(content_checksum(&text)),
         None => has_parts(&text, query),
     };
     Some(if is_same { Ok(query) } else { Err(Changed) })
 }
 
 /// Returns a checksum that ignores comments, blank lines and trailing whitespace.
-fn sum(text: &str) -> u32 {
+fn content_checksum(text: &str) -> u32 {
     let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty() && !line.starts_with('#'));
     crate::packed::checksum(lines.collect::<Vec<_>>().join("\n").as_bytes())
 }

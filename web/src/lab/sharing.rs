@@ -9,7 +9,7 @@ use crate::lab::link::{self, LINK_CHARS_MAX, Shared};
 use crate::lab::scenario_file;
 use crate::protocol::{self, PlaybackCommand, Record, Replayed, Report, ReportOptions, Request, SimCommand};
 use crate::route::{Route, Section};
-use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
+use crate::ui::share::{COMMAND_ID, Copied, Export, Intent, LINK_ID, REFUSED, field, offers, section};
 use crate::ui::{Dialog, Notice, Tone};
 use crate::viewer::export;
 use crate::viewer::model::action::ViewAction;
@@ -189,7 +189,7 @@ impl Lab {
             <Dialog title="Share and export" testid="share" onclose={on.reform(|()| Intent::Close)}>
                 { link_part(sharing, self.sim.viewer.latest.now_us, &on) }
                 { command_part(sharing, self.command(), &on) }
-                { part("Files", &hint, offers(&files, sharing.download_error.as_ref(), &on)) }
+                { section("Files", &hint, offers(&files, sharing.download_error.as_ref(), &on)) }
             </Dialog>
         }
     }
@@ -201,7 +201,7 @@ fn link_part(sharing: &Sharing, now_us: u64, on: &Callback<Intent>) -> Html {
     }
     let acts = sharing.record.as_ref().map_or(0, |record| record.log.len());
     let link = field(LINK_ID, "Link", &sharing.link, "copy-link", sharing.copied, on);
-    part("Link to this run", &link_description(acts, now_us), Html::from_iter([link, length(sharing)]))
+    section("Link to this run", &link_description(acts, now_us), Html::from_iter([link, length(sharing)]))
 }
 
 fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Html {
@@ -215,7 +215,7 @@ fn command_part(sharing: &Sharing, command: String, on: &Callback<Intent>) -> Ht
         on,
     );
     let file = html! { <div class="buttons">{ file }<p class="share-hash" role="status" data-testid="share-hash">{ hash(sharing) }</p></div> };
-    part("Reproduce on the command line", hint, Html::from_iter([command, file]))
+    section("Reproduce on the command line", hint, Html::from_iter([command, file]))
 }
 
 fn link_description(acts: usize, now_us: u64) -> String {

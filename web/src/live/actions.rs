@@ -1,6 +1,6 @@
 //! The user's actions in Live: connecting, signing in, writing, joining the cluster and using shortcuts.
 
-use super::component::{CONTENT_ID, Live, RECENTS_KEY};
+use super::component::{AddressInput, CONTENT_ID, Live, RECENTS_KEY};
 use super::dial::{credentials, parse_address, recents, token};
 use super::model::link::Tab;
 use super::model::shortcuts::{KEY_FIELD_ID, SEARCH_ID, Shortcut};
@@ -35,7 +35,7 @@ const SAMPLE_INSTANCES: [(&str, &str, u16); 3] = [
 impl Live {
     /// Connects to the address in the address field. If it is a dashboard link, its login code signs the user in.
     pub(super) fn connect_to_typed(&mut self, ctx: &Context<Self>) {
-        let typed = self.typed.0.clone();
+        let typed = self.address_input.text.clone();
         if let Some((address, code)) = parse_address(&typed).ok().zip(token::credential(&typed)) {
             credentials::set(&address.observe_url(), Some(code));
         }
@@ -47,7 +47,7 @@ impl Live {
     /// Switches to another member. If that fails, Live returns to the current one.
     pub(super) fn switch_to(&mut self, address: &str, ctx: &Context<Self>) {
         let connection = self.session.connection();
-        let before = connection.address().filter(|_| connection.is_live()).map(NodeAddress::label);
+        let before = if connection.is_live() { connection.address().map(NodeAddress::label) } else { None };
         self.failover.reset();
         self.connect_to(address, true, ctx);
         self.previous_address = before;
@@ -58,19 +58,22 @@ impl Live {
         match parse_address(text) {
             // A token that was pasted into the address field must not reach the URL or a DNS server.
             _ if token::credential(text).is_some() && !text.contains(token::CODE_FRAGMENT) => {
-                self.typed = (
-                    String::new(),
-                    Some("That is a token. Enter the node’s address first, and then sign in.".into()),
-                );
+                self.address_input = AddressInput {
+                    text: String::new(),
+                    error: Some("That is a token. Enter the node’s address first, and then sign in.".into()),
+                };
             }
             Ok(address) => {
-                self.typed = (address.label(), None);
+                self.address_input = AddressInput { text: address.label(), error: None };
                 self.is_editing_address = false;
                 self.previous_address = None;
                 self.session.connect(address);
                 self.update_url(ctx, is_step);
             }
-            Err(error) => self.typed = (text.to_owned(), Some(error.to_string().into())),
+            Err(error) => {
+                self.address_input =
+                    AddressInput { text: text.to_owned(), error: Some(error.to_string().into()) }
+            }
         }
     }
 
@@ -173,7 +176,7 @@ impl Live {
     /// Fills the address field with the node that served the dashboard, or else the most recently used address.
     pub(super) fn suggest_address(&mut self, own_node: Option<&str>) {
         let own = own_node.and_then(|node| parse_address(node).ok()).map(|address| address.label());
-        self.typed.0 = own.or_else(|| self.recents.first().cloned()).unwrap_or_default();
+        self.address_input.text = own.or_else(|| self.recents.first().cloned()).unwrap_or_default();
     }
 
     /// Adds the current address to the recent addresses.

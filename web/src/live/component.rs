@@ -79,7 +79,7 @@ pub struct Live {
     /// The current tab and selection.
     pub(super) link: Link,
     /// The URL queries that Live has emitted and that have not come back as properties yet, oldest first.
-    emitted: VecDeque<AttrValue>,
+    emitted_queries: VecDeque<AttrValue>,
     pub(super) modal: Option<Modal>,
     /// The state of the share dialog, while it is open.
     pub(super) sharing: Option<Sharing>,
@@ -91,32 +91,32 @@ pub struct Live {
     /// Whether Live has already checked if this tab was a member before the page was reloaded.
     pub(super) is_resumed: bool,
     /// The text of the address field, and its error.
-    pub(super) typed: (String, Option<AttrValue>),
+    pub(super) address_input: AddressInput,
     /// Whether the address field is shown despite a live connection.
     pub(super) is_editing_address: bool,
     pub(super) recents: Vec<String>,
     /// The title and text of the notice for a failed action.
-    pub(super) error: Option<(&'static str, String)>,
+    pub(super) error: Option<ActionError>,
     pub(super) failover: Failover,
     /// While the failover notice is shown: the node that became unresponsive, and the time of the failover in
     /// microseconds on the new node's clock.
-    pub(super) failed_over: Option<(NodeId, u64)>,
+    pub(super) failover_notice: Option<FailoverNotice>,
     pub(super) is_partition_dismissed: bool,
     /// The members from which the dashboard has failed over.
-    pub(super) abandoned: ordered::Set<NodeId>,
+    pub(super) unresponsive_members: ordered::Set<NodeId>,
     /// The address that was connected before the user chose another member. Live returns to it if the new
     /// connection fails.
     pub(super) previous_address: Option<String>,
     /// Maps each node's advertised address to the address at which the dashboard reached it. The two differ
     /// behind a tunnel.
-    pub(super) reached: ordered::Map<String, String>,
+    pub(super) reached_addresses: ordered::Map<String, String>,
     /// The HTML `id` of the element to focus once it has been rendered.
     pub(super) focus: Option<&'static str>,
     pub(super) is_utc: bool,
     /// Whether Live is the visible section of the dashboard.
     pub(super) is_active: bool,
     /// The connected node's write count as last passed to the tabs, and the time of that in milliseconds.
-    pub(super) store_revision: (u64, u64),
+    pub(super) store_revision: StoreRevision,
     /// Whether the tab or the selection has changed since the last render.
     has_navigated: bool,
     rendered_ms: u64,
@@ -124,6 +124,34 @@ pub struct Live {
     _ticks: Interval,
     _keys: Listener,
     _tabs: Option<Tabs>,
+}
+
+/// A sample of the connected node's write count.
+#[derive(Debug)]
+pub(super) struct StoreRevision {
+    pub writes: u64,
+    pub sampled_ms: u64,
+}
+
+/// The notice that the dashboard has switched to another node.
+#[derive(Debug)]
+pub(super) struct FailoverNotice {
+    pub lost: NodeId,
+    pub since_us: u64,
+}
+
+/// The notice for a failed action.
+#[derive(Debug)]
+pub(super) struct ActionError {
+    pub title: &'static str,
+    pub text: String,
+}
+
+/// The contents of the address field.
+#[derive(Debug, Default)]
+pub(super) struct AddressInput {
+    pub text: String,
+    pub error: Option<AttrValue>,
 }
 
 impl Component for Live {
@@ -136,7 +164,7 @@ impl Component for Live {
         let mut live = Self {
             session: Session::new(ctx.link().callback(|(attempt, event)| Msg::Session(attempt, event))),
             link: Link::default(),
-            emitted: VecDeque::new(),
+            emitted_queries: VecDeque::new(),
             modal: None,
             sharing: None,
             exports_recording: false,
@@ -144,20 +172,20 @@ impl Component for Live {
             browser_node: BrowserNode::new(ctx.link().callback(|(worker, event)| Msg::Worker(worker, event))),
             writes_through_browser: false,
             is_resumed: false,
-            typed: Default::default(),
+            address_input: Default::default(),
             is_editing_address: false,
             recents: page::stored(RECENTS_KEY).map_or_else(Vec::new, |text| recents::from_text(&text)),
             error: None,
             failover: Failover::default(),
-            failed_over: None,
+            failover_notice: None,
             is_partition_dismissed: false,
-            abandoned: ordered::Set::new(),
+            unresponsive_members: ordered::Set::new(),
             previous_address: None,
-            reached: ordered::Map::new(),
+            reached_addresses: ordered::Map::new(),
             focus: None,
             is_utc: page::stored(UTC_KEY).as_deref() == Some("on"),
             is_active: ctx.props().active,
-            store_revision: (0, 0),
+            store_revision: StoreRevision { writes: 0, sampled_ms: 0 },
             has_navigated: false,
             rendered_ms: 0,
             is_dirty: false,
@@ -174,7 +202,7 @@ impl Component for Live {
         let props = ctx.props();
         self.is_active = props.active;
         if !props.active {
-            self.emitted.clear();
+            self.emitted_queries.clear();
         }
         if props.query != old.query && self.is_echo(&props.query) {
             // Ignore a query that Live emitted itself. It may have emitted newer ones since.
@@ -215,11 +243,12 @@ impl Component for Live {
                 *field(&mut self.link) = text;
                 self.update_url(ctx, false);
             }
-            Msg::Typed(text) => self.typed = (text, None),
+            Msg::Typed(text) => self.address_input = AddressInput { text, error: None },
             Msg::Connect => self.connect_to_typed(ctx),
             Msg::ConnectTo(address) => self.switch_to(&address, ctx),
             Msg::EditAddress(is_shown) => {
-                (self.is_editing_address, self.focus) = (is_shown, is_shown.then_some(ADDRESS_ID))
+                self.is_editing_address = is_shown;
+                self.focus = is_shown.then_some(ADDRESS_ID);
             }
             Msg::Disconnect => {
                 self.previous_address = None;
@@ -234,15 +263,17 @@ impl Component for Live {
             Msg::CredentialsChanged => self.on_credentials_changed(),
             Msg::Dismiss(Dismissal::OtherCluster) => self.session.previous_cluster = None,
             Msg::Dismiss(Dismissal::Partition) => self.is_partition_dismissed = true,
-            Msg::Dismiss(Dismissal::Failover) => self.failed_over = None,
-            Msg::Dismiss(Dismissal::Unrecorded) => self.session.model.borrow_mut().queries.unrecorded.clear(),
+            Msg::Dismiss(Dismissal::Failover) => self.failover_notice = None,
+            Msg::Dismiss(Dismissal::Unrecorded) => {
+                self.session.model.borrow_mut().queries.missing_from_recording.clear()
+            }
             Msg::Dismiss(Dismissal::Error) => self.error = None,
             Msg::Dismiss(Dismissal::LostWrites(writer)) => {
                 self.session.model.borrow_mut().queries.lost_writes.dismiss(&writer)
             }
             Msg::Write((command, ttl_ms)) => self.write(command, ttl_ms),
             Msg::AddSampleData => self.add_sample_data(ctx),
-            Msg::Failed(title, text) => self.error = Some((title, text)),
+            Msg::Failed(title, text) => self.error = Some(ActionError { title, text }),
             Msg::Join => self.join(),
             Msg::Leave => self.browser_node.leave(),
             Msg::WriteThroughBrowser(is_on) => self.writes_through_browser = is_on,
@@ -319,8 +350,8 @@ impl Live {
             self.is_partition_dismissed = partition_warning(&rows).is_some();
         }
         let writes = self.session.model.borrow().writes_at(u64::MAX);
-        if writes != self.store_revision.0 && now_ms >= self.store_revision.1 + HISTORY_MIN_MS {
-            self.store_revision = (writes, now_ms);
+        if writes != self.store_revision.writes && now_ms >= self.store_revision.sampled_ms + HISTORY_MIN_MS {
+            self.store_revision = StoreRevision { writes, sampled_ms: now_ms };
         }
         self.is_dirty |= std::mem::discriminant(self.session.connection().phase()) != phase;
         now_ms >= self.rendered_ms + if self.is_dirty { RENDER_MIN_MS } else { RENDER_MAX_MS }
@@ -360,9 +391,9 @@ impl Live {
 
     /// Returns `true` if Live emitted this query itself. If so, forgets it and all older queries.
     fn is_echo(&mut self, query: &AttrValue) -> bool {
-        let at = self.emitted.iter().position(|emitted| emitted == query);
+        let at = self.emitted_queries.iter().position(|emitted_queries| emitted_queries == query);
         if let Some(at) = at {
-            self.emitted.drain(..=at);
+            self.emitted_queries.drain(..=at);
         }
         at.is_some()
     }
@@ -372,8 +403,8 @@ impl Live {
     pub(super) fn update_url(&mut self, ctx: &Context<Self>, is_step: bool) {
         self.link.node = self.session.connection().address().map(NodeAddress::label);
         let query: AttrValue = self.link.to_string().into();
-        if self.emitted.back().unwrap_or(&ctx.props().query) != &query {
-            self.emitted.push_back(query.clone());
+        if self.emitted_queries.back().unwrap_or(&ctx.props().query) != &query {
+            self.emitted_queries.push_back(query.clone());
         }
         ctx.props().on_query.emit((query, is_step));
     }

@@ -31,6 +31,7 @@ fn rate_cells(rates: Rates) -> [String; 6] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::live::model::members::MemberCounts;
     use crate::live::model::members::{Health, MemberRow, SyncStatus};
     use crate::live::tabs::nodes::MEMBER_FIELDS;
     use crate::ui::csv::table;
@@ -50,7 +51,7 @@ mod tests {
             is_linked: true,
             unanswered_ms: None,
             sync: SyncStatus::Behind(2),
-            peers: Some((4, 5)),
+            peers: Some(MemberCounts { active: 4, known: 5 }),
             report_age_ms: Some(70),
             replica: None,
             instances: Default::default(),

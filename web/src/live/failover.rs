@@ -1,7 +1,7 @@
 //! Automatic changes of the connected node. Live returns to the previous node if it cannot connect to a chosen
 //! one, and fails over if the connected node is unresponsive. [`super::dial::failover`] decides when.
 
-use super::component::Live;
+use super::component::{ActionError, FailoverNotice, Live};
 use super::dial::connection::Phase;
 use super::dial::{credentials, parse_address};
 use super::model::state::View;
@@ -22,7 +22,8 @@ impl Live {
     pub(super) fn candidates(&self, view: &View) -> Vec<(NodeId, String)> {
         let down = view.members().filter(|member| member.status == Status::Down);
         let members = view.members().filter(|member| member.status.is_active()).chain(down);
-        let address = |advertised: &String| self.reached.get(advertised).unwrap_or(advertised).clone();
+        let address =
+            |advertised: &String| self.reached_addresses.get(advertised).unwrap_or(advertised).clone();
         members.filter_map(|member| Some((member.id.clone(), address(member.address.as_ref()?)))).collect()
     }
 
@@ -30,12 +31,13 @@ impl Live {
     pub(super) fn is_abandoned(&self, address: &str) -> bool {
         let view = self.session.model.borrow();
         let address = parse_address(address).ok();
-        let inactive =
-            view.members().filter(|member| !member.status.is_active() && self.abandoned.contains(&member.id));
+        let inactive = view
+            .members()
+            .filter(|member| !member.status.is_active() && self.unresponsive_members.contains(&member.id));
         let mut addresses = inactive.filter_map(|member| member.address.as_ref());
         view.is_current()
             && addresses.any(|advertised| {
-                parse_address(self.reached.get(advertised).unwrap_or(advertised)).ok() == address
+                parse_address(self.reached_addresses.get(advertised).unwrap_or(advertised)).ok() == address
             })
     }
 
@@ -48,8 +50,11 @@ impl Live {
         } else if let Some((failure, chosen)) = connection.failure().zip(connection.address())
             && let Some(previous) = self.previous_address.take()
         {
-            self.error = Some(("Cannot switch nodes", format!("{}: {}.", chosen.label(), failure.title())));
-            self.reached.retain(|_, address| *address != chosen.label());
+            self.error = Some(ActionError {
+                title: "Cannot switch nodes",
+                text: format!("{}: {}.", chosen.label(), failure.title()),
+            });
+            self.reached_addresses.retain(|_, address| *address != chosen.label());
             self.connect_to(&previous, false, ctx);
         }
     }
@@ -60,24 +65,25 @@ impl Live {
         let now_ms = clock_ms();
         let view = self.session.model.borrow();
         let late_ms = connection.late_ms(now_ms);
-        let Some(status) = view.status.as_ref().filter(|_| *connection.phase() != Phase::Idle) else {
+        if *connection.phase() == Phase::Idle {
             return;
-        };
+        }
+        let Some(status) = &view.status else { return };
         if connection.is_live() && late_ms.is_none() {
             if let Some((advertised, address)) =
                 status.address.clone().zip(connection.address().map(NodeAddress::label))
             {
-                self.reached.retain(|_, other| *other != address);
-                self.reached.insert(advertised, address);
+                self.reached_addresses.retain(|_, other| *other != address);
+                self.reached_addresses.insert(advertised, address);
             }
             if let Some(lost) = self.failover.on_message(&status.node) {
-                self.abandoned.insert(lost.clone());
-                self.failed_over = Some((lost, view.updated_us()));
+                self.unresponsive_members.insert(lost.clone());
+                self.failover_notice = Some(FailoverNotice { lost, since_us: view.updated_us() });
                 self.is_dirty = true;
             }
             // Hide the notice once the lost node has reported to the new node, or when the notice expires.
             let reported_us = |id: &_| Some(view.members.get(id)?.view.report.as_ref()?.at_us);
-            self.failed_over.take_if(|(lost, since_us)| {
+            self.failover_notice.take_if(|FailoverNotice { lost, since_us }| {
                 reported_us(lost) > Some(*since_us) || view.updated_us() > *since_us + NOTICE_US
             });
             return;

@@ -1,6 +1,6 @@
 //! The layout of Live: the tab bar, the status line, the notices and the current tab.
 
-use super::component::{CONTENT_ID, Live};
+use super::component::{ActionError, CONTENT_ID, FailoverNotice, Live};
 use super::dial::token::Claims;
 use super::member::BrowserNodePanel;
 use super::model::labels::Severity;
@@ -83,7 +83,8 @@ impl Live {
         } else {
             Role::Read
         };
-        let claims = self.session.credential().filter(|_| has_key).and_then(|token| Claims::of(&token));
+        let token = if has_key { self.session.credential() } else { None };
+        let claims = token.and_then(|token| Claims::of(&token));
         let claims = claims.unwrap_or(Claims { role, name: String::new(), prefixes: Vec::new() });
         Screen {
             model: Rc::clone(&self.session.model),
@@ -98,7 +99,7 @@ impl Live {
             },
             claims,
             api: self.session.api(),
-            store_revision: self.store_revision.0,
+            store_revision: self.store_revision.writes,
             canvas: self.canvas.clone(),
             is_active: ctx.props().active,
             is_dark: ctx.props().is_dark,
@@ -145,7 +146,8 @@ impl Live {
 
     /// Renders the node selector, the time zone, the session's role and the button that signs out.
     fn session_controls(&self, screen: &Screen) -> Html {
-        let (view, Claims { role, name, prefixes }) = (screen.view(), &screen.claims);
+        let view = screen.view();
+        let Claims { role, name, prefixes } = &screen.claims;
         let name = if name.is_empty() { String::new() } else { format!("{name}, ") };
         let scope = if prefixes.is_empty() { String::new() } else { format!(" on {}", prefixes.join(", ")) };
         html! {
@@ -172,15 +174,17 @@ impl Live {
             let text = format!("The node at this address now belongs to the cluster {}, and no longer to {before}. Check the address.", status.cluster);
             notice("Different cluster".into(), text, "live-other-cluster", Dismissal::OtherCluster)
         });
-        let failover = self.failed_over.as_ref().zip(view.node()).map(|((lost, _), own)| {
-            let has_left = view.members.get(lost).is_some_and(|member| member.view.status == Status::Left);
-            notice(
-                format!("{lost} {}", if has_left { "has left the cluster" } else { "is not responding" }),
-                format!("The dashboard has switched to {own}."),
-                "live-failover",
-                Dismissal::Failover,
-            )
-        });
+        let failover =
+            self.failover_notice.as_ref().zip(view.node()).map(|(FailoverNotice { lost, .. }, own)| {
+                let has_left =
+                    view.members.get(lost).is_some_and(|member| member.view.status == Status::Left);
+                notice(
+                    format!("{lost} {}", if has_left { "has left the cluster" } else { "is not responding" }),
+                    format!("The dashboard has switched to {own}."),
+                    "live-failover",
+                    Dismissal::Failover,
+                )
+            });
         let partition = if view.is_current() && !self.is_partition_dismissed {
             partition_warning(&screen.rows)
         } else {
@@ -188,10 +192,9 @@ impl Live {
         };
         let partition =
             partition.map(|(title, text)| notice(title, text, "live-partition", Dismissal::Partition));
-        let error = self
-            .error
-            .as_ref()
-            .map(|(title, text)| notice((*title).into(), text.clone(), "live-error", Dismissal::Error));
+        let error = self.error.as_ref().map(|ActionError { title, text }| {
+            notice((*title).into(), text.clone(), "live-error", Dismissal::Error)
+        });
         let lost = view.queries.lost_writes.warnings(&view, now_ms).into_iter().map(|(writer, text)| {
             notice("Writes may be lost".into(), text, "live-lost-writes", Dismissal::LostWrites(writer))
         });
@@ -237,7 +240,7 @@ fn tab_bar(screen: &Screen) -> Html {
 
 /// Renders the notice for a recording from which members are missing.
 fn unrecorded(screen: &Screen) -> Html {
-    let missing = &screen.view().queries.unrecorded;
+    let missing = &screen.view().queries.missing_from_recording;
     let onclose: Callback<()> = screen.send(|| Msg::Dismiss(Dismissal::Unrecorded));
     html! {
         if !missing.is_empty() {

@@ -52,7 +52,7 @@ impl Screen {
 
     /// Returns the API if the session has the admin role.
     pub(super) fn admin_api(&self) -> Option<&Api> {
-        self.api.as_ref().filter(|_| self.claims.role == Role::Admin)
+        if self.claims.role == Role::Admin { self.api.as_ref() } else { None }
     }
 
     /// Returns the API if the session may read the history, and the connected node has one.

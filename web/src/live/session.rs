@@ -79,7 +79,10 @@ impl Session {
 
     /// Returns the node's HTTP API while the session is connected.
     pub(super) fn api(&self) -> Option<Api> {
-        let address = self.connection.address().filter(|_| self.connection.is_live())?.clone();
+        if !self.connection.is_live() {
+            return None;
+        }
+        let address = self.connection.address()?.clone();
         Some(Api { address, token: self.credential() })
     }
 
@@ -119,7 +122,10 @@ impl Session {
 
     /// Sends a write to the connected node. Does nothing if there is no connection.
     pub(super) fn write(&mut self, command: Command, ttl_ms: Option<u64>) {
-        let Some(socket) = self.socket.as_ref().filter(|_| self.connection.is_live()) else { return };
+        if !self.connection.is_live() {
+            return;
+        }
+        let Some(socket) = self.socket.as_ref() else { return };
         let mut view = self.model.borrow_mut();
         let now_ms = clock_ms();
         let request = view.requests.add(command, now_ms);
@@ -156,7 +162,8 @@ impl Session {
     pub(super) fn take_recording(&mut self) -> Option<Result<String, String>> {
         let mut view = self.model.borrow_mut();
         let traces = view.queries.recording.take_if(|traces| traces.is_done(clock_ms()))?;
-        view.queries.unrecorded = listed(&traces.missing().iter().map(NodeId::as_str).collect::<Vec<_>>());
+        view.queries.missing_from_recording =
+            listed(&traces.missing().iter().map(NodeId::as_str).collect::<Vec<_>>());
         view.status.as_ref().map(|status| traces.recording(&status.cluster, &status.node))
     }
 
@@ -258,8 +265,11 @@ impl Session {
     }
 
     fn query(&self, requests: &dyn Fn(&mut Queries, &NodeId, u64) -> Vec<Outgoing>) {
+        if !self.connection.is_live() {
+            return;
+        }
         let mut view = self.model.borrow_mut();
-        if let Some(own) = view.node().filter(|_| self.connection.is_live()).cloned() {
+        if let Some(own) = view.node().cloned() {
             self.send(requests(&mut view.queries, &own, clock_ms()));
         }
     }

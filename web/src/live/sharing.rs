@@ -1,7 +1,7 @@
 //! Live's share dialog. It creates a link to the current tab, exports files, and collects the members' traces
 //! for a recording.
 
-use super::component::{Live, Sharing};
+use super::component::{ActionError, Live, Sharing};
 use super::csv::traffic;
 use super::model::link::Tab;
 use super::model::members;
@@ -13,7 +13,7 @@ use crate::browser::{files, page};
 use crate::draw::palette::Palette;
 use crate::ui::Dialog;
 use crate::ui::csv;
-use crate::ui::share::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, part};
+use crate::ui::share::{Copied, Export, Intent, LINK_ID, REFUSED, field, offers, section};
 use yew::prelude::*;
 
 /// File name of the recording that is built from the members' traces.
@@ -68,13 +68,16 @@ impl Live {
                 .on_exported(recording.map(|lines| files::save(RECORDING, "application/x-ndjson", &lines)));
         }
         match recording.and_then(|lines| {
-            files::made(RECORDING, &lines).ok_or_else(|| "the browser cannot create a file".into())
+            files::from_text(RECORDING, &lines).ok_or_else(|| "the browser cannot create a file".into())
         }) {
             Ok(file) if self.is_active => ctx.props().on_file.emit(file),
             // Do not open Replay if the user has left Live in the meantime.
             Ok(_) => {}
             Err(why) => {
-                self.error = Some(("Cannot open Replay", format!("Failed to collect the traces: {why}.")))
+                self.error = Some(ActionError {
+                    title: "Cannot open Replay",
+                    text: format!("Failed to collect the traces: {why}."),
+                })
             }
         }
     }
@@ -85,7 +88,7 @@ impl Live {
             Export::Picture => files::save_picture(
                 "rumormill-live.png",
                 &[&self.canvas],
-                Palette::of(ctx.props().is_dark).ground,
+                Palette::of(ctx.props().is_dark).background,
             ),
             Export::Nodes => {
                 let table = csv::table(MEMBER_FIELDS, &members::rows(&model.borrow(), clock_ms()));
@@ -133,11 +136,11 @@ impl Live {
             (Export::Trace, recording, "save-recording", no_recording),
         ];
         let mut error = sharing.error.clone();
-        if error.is_none() && !view.queries.unrecorded.is_empty() {
+        if error.is_none() && !view.queries.missing_from_recording.is_empty() {
             error = Some(
                 format!(
                     "The recording has no trace from {}. Export it again to retry.",
-                    view.queries.unrecorded
+                    view.queries.missing_from_recording
                 )
                 .into(),
             );
@@ -152,8 +155,8 @@ impl Live {
         );
         html! {
             <Dialog title="Share and export" testid="live-export" onclose={on.reform(|()| Intent::Close)}>
-                { part("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
-                { part("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
+                { section("Link", "The link opens this tab and selection on the same node. It contains no credential.", link) }
+                { section("Files", "The graph of Overview or Topology as PNG, the nodes and the connected node’s traffic as CSV, and \
                     the nodes’ recent events as a recording for Replay.", offers(&files, error.as_ref(), &on)) }
             </Dialog>
         }

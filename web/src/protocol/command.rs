@@ -3,6 +3,7 @@
 
 use crate::protocol::frame::{Frame, Row};
 use crate::protocol::operation::Operation;
+use crate::protocol::operation::TimedOperation;
 use crate::protocol::recording_summary::RecordingSummary;
 use rumormill_sim::Scenario;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -14,7 +15,7 @@ pub struct Record {
     pub now_us: u64,
     /// All operations of the history that is being played, each with its simulated time. Operations after
     /// `now_us` are included.
-    pub log: Vec<(u64, Operation)>,
+    pub log: Vec<TimedOperation>,
     /// The rows of the node table, one for every node.
     pub rows: Vec<Row>,
     /// The simulation up to `now_us` as the text of a scenario file, without the file's header comments.
@@ -94,9 +95,9 @@ pub enum SimCommand {
         scenario: Box<Scenario>,
         /// The operations to apply, each with its simulated time in microseconds. They are used instead of
         /// the actions in `scenario`.
-        script: Vec<(u64, Operation)>,
+        script: Vec<TimedOperation>,
         /// Whether the worker keeps snapshots of the simulation, so that the user can seek backwards.
-        goes_back: bool,
+        is_seekable: bool,
     },
     /// Starts a new branch (an alternative history) from the current state, without applying an operation.
     Fork,
@@ -126,7 +127,7 @@ pub enum SimCommand {
         #[serde(with = "bare")]
         scenario: Box<Scenario>,
         /// The operations to apply, each with its simulated time in microseconds.
-        script: Vec<(u64, Operation)>,
+        script: Vec<TimedOperation>,
         to_us: u64,
         /// Whether to return the trace in addition to its hash.
         with_lines: bool,

@@ -91,7 +91,7 @@ pub struct StatusGroup {
     /// The number of nodes in the group.
     pub count: u32,
     /// The names of up to [`NAMES_MAX`] of the nodes in this group.
-    pub who: Vec<NodeId>,
+    pub names: Vec<NodeId>,
 }
 
 /// Returns a node's timers.
@@ -132,16 +132,18 @@ pub(crate) fn peer_views(sim: &Sim, view: &NodeView<'_>) -> Vec<StatusGroup> {
 }
 
 /// Groups nodes by the status that they report for one member, largest group first.
-pub(crate) fn counted<'a>(beliefs: impl Iterator<Item = (&'a NodeId, Option<Status>)>) -> Vec<StatusGroup> {
+pub(crate) fn counted<'a>(
+    member_statuses: impl Iterator<Item = (&'a NodeId, Option<Status>)>,
+) -> Vec<StatusGroup> {
     let mut peer_views: Vec<StatusGroup> = Vec::new();
-    for (who, status) in beliefs {
+    for (who, status) in member_statuses {
         let at = peer_views.iter().position(|peer_view| peer_view.status == status).unwrap_or_else(|| {
-            peer_views.push(StatusGroup { status, count: 0, who: Vec::new() });
+            peer_views.push(StatusGroup { status, count: 0, names: Vec::new() });
             peer_views.len() - 1
         });
         peer_views[at].count += 1;
-        if peer_views[at].who.len() < NAMES_MAX {
-            peer_views[at].who.push(who.clone());
+        if peer_views[at].names.len() < NAMES_MAX {
+            peer_views[at].names.push(who.clone());
         }
     }
     rumormill_core::sort::sort_by(&mut peer_views, |a, b| b.count.cmp(&a.count));
@@ -168,7 +170,7 @@ mod tests {
             _ => Some(Status::Alive),
         };
         let peer_views = counted(names.iter().enumerate().map(|(at, name)| (name, status(at))));
-        let counts: Vec<_> = peer_views.iter().map(|is| (is.status, is.count, is.who.len())).collect();
+        let counts: Vec<_> = peer_views.iter().map(|is| (is.status, is.count, is.names.len())).collect();
         let expected = [(Some(Status::Alive), 17, NAMES_MAX), (Some(Status::Suspect), 2, 2), (None, 1, 1)];
         assert_eq!(counts, expected);
     }

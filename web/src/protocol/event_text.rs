@@ -72,8 +72,15 @@ pub struct Line {
     pub node: Option<NodeId>,
     pub other: Option<NodeId>,
     /// The sender and sequence number of the message that this event is about, if any.
-    pub message: Option<(NodeId, u64)>,
+    pub message: Option<MessageId>,
     pub text: String,
+}
+
+/// Identifies a message by its sender and its sequence number.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageId {
+    pub from: NodeId,
+    pub number: u64,
 }
 
 /// Maximum time between identical membership events on different nodes for them to be merged into one entry.
@@ -105,7 +112,8 @@ pub fn merge_repeated<'a>(lines: impl Iterator<Item = &'a Line>, count: usize) -
         let done = done.map(|done| done.split(" from ").next().unwrap_or(done));
         match done.and_then(|done| listed.get_mut(&done)) {
             Some((last_us, others, at)) if line.at_us <= last_us.saturating_add(together_us) => {
-                (*last_us, *others) = (line.at_us, *others + 1);
+                *last_us = line.at_us;
+                *others += 1;
                 kept[*at].1 = *others;
             }
             _ => {
@@ -146,7 +154,7 @@ pub enum FilterEdit {
 impl Filter {
     /// Creates an event filter that shows only the given categories of events.
     #[cfg(test)]
-    pub fn showing(topics: &[Topic]) -> Self {
+    pub fn with_topics(topics: &[Topic]) -> Self {
         let toggled = Topic::ALL.into_iter().filter(|topic| topic.is_highlight() != topics.contains(topic));
         Self { toggled: toggled.map(|topic| 1 << topic as u8).sum(), ..Self::default() }
     }
@@ -257,7 +265,7 @@ pub fn line_with_cause(record: &TraceRecord, cause: Option<ChangeCause>) -> Line
         at_us: record.at.as_micros(),
         topic: topic(&record.event),
         node: record.node.clone(),
-        other: other(&record.event),
+        other: peer_of(&record.event),
         message: message(record),
         text,
     }
@@ -350,7 +358,7 @@ fn member(who: &str, id: &NodeId, status: Status, was: Option<Status>) -> String
 
 /// Returns the sender and sequence number of the message that a trace record is about. Returns `None` for
 /// other records, and for handshakes, which have no sequence number.
-fn message(record: &TraceRecord) -> Option<(NodeId, u64)> {
+fn message(record: &TraceRecord) -> Option<MessageId> {
     let (from, number) = match &record.event {
         TraceEvent::Node(Event::Sent { number, .. }) | TraceEvent::Lost { number, .. } => {
             (record.node.clone()?, *number)
@@ -358,10 +366,10 @@ fn message(record: &TraceRecord) -> Option<(NodeId, u64)> {
         TraceEvent::Node(Event::Received { from, number, .. }) => (from.clone(), *number),
         _ => return None,
     };
-    (number > 0).then_some((from, number))
+    (number > 0).then_some(MessageId { from, number })
 }
 
-fn other(event: &TraceEvent) -> Option<NodeId> {
+fn peer_of(event: &TraceEvent) -> Option<NodeId> {
     match event {
         TraceEvent::Lost { to, .. }
         | TraceEvent::Duplicated { to, .. }
@@ -455,7 +463,7 @@ mod tests {
         let filter = |words: &str, node| Filter {
             words: words.into(),
             node: Some(id(node)),
-            ..Filter::showing(&Topic::ALL)
+            ..Filter::with_topics(&Topic::ALL)
         };
         assert!(Filter::default().matches(&crashed));
         assert!(!Filter::default().matches(&round));
@@ -463,7 +471,7 @@ mod tests {
         assert!(!filter(" CRASH", "n1").matches(&round));
         assert!(!filter("", "n2").matches(&crashed));
         for topic in Topic::ALL {
-            let mut filter = Filter::showing(&[]);
+            let mut filter = Filter::with_topics(&[]);
             filter.edit(FilterEdit::Toggle(topic));
             assert!(Topic::ALL.into_iter().all(|other| filter.shows(other) == (other == topic)));
         }

@@ -4,7 +4,8 @@
 use crate::draw::nodes::WriteState;
 use crate::protocol::diagnostics::{Explanation, StatusGroup, Timers};
 use crate::protocol::event_text::Line;
-use crate::protocol::operation::Operation;
+use crate::protocol::operation::TimedOperation;
+
 use crate::protocol::paths::{NodeFaults, Path};
 use rumormill_core::event::Fate;
 use rumormill_core::{Cause, Generation, Incarnation, LimiterConfig, MessageKind, NodeId, Status};
@@ -58,7 +59,7 @@ pub struct Flight {
     pub from: u16,
     pub to: u16,
     pub sent_us: u64,
-    pub travels_us: u32,
+    pub transit_us: u32,
     /// Whether this kind of message can carry writes.
     pub payload: bool,
     pub lost: bool,
@@ -79,7 +80,7 @@ pub struct Frame {
     pub marks: Vec<Mark>,
     /// For each node, whether the first running node considers it an active member. The broadcast tree is
     /// drawn from this list. Empty if unknown.
-    pub held: Vec<bool>,
+    pub active_members: Vec<bool>,
     /// For each node, the side of the network partition that it is on; empty without a partition.
     pub groups: Vec<u8>,
     /// The network paths between pairs of nodes that are blocked or slow; at most
@@ -88,27 +89,27 @@ pub struct Frame {
     /// Messages in flight, oldest first.
     pub flights: Vec<Flight>,
     /// The number of in-flight messages omitted from `flights` because there are too many to draw.
-    pub flights_unseen: u32,
+    pub flights_omitted: u32,
     /// Recently delivered or lost messages. Empty unless the UI requested data for the sequence diagram.
-    pub landed: Vec<Flight>,
-    /// The time from which `landed` is complete. Messages that arrived earlier have been discarded.
-    pub landed_from_us: u64,
+    pub finished_flights: Vec<Flight>,
+    /// The time from which `finished_flights` is complete. Messages that arrived earlier have been discarded.
+    pub messages_complete_from_us: u64,
     /// How far the latest write has spread through the cluster.
     pub spread: Spread,
     /// The chart samples taken since the previous frame was sent.
     pub samples: Vec<Sample>,
     /// The operations applied to the cluster since the previous frame, with their times.
-    pub done: Vec<(u64, Operation)>,
+    pub applied_operations: Vec<TimedOperation>,
     /// The error message, if an operation that the user requested was rejected.
-    pub refused: Option<String>,
+    pub rejection: Option<String>,
     /// The furthest simulated time that playback has reached in the current history.
     pub end_us: u64,
     /// After a seek, the time of the snapshot that the worker restored. The worker sends the events after
     /// that time again.
-    pub turned_us: Option<u64>,
+    pub restored_us: Option<u64>,
     /// The simulation's alternative histories. Present only if one was added or selected since the previous
     /// frame.
-    pub course: Option<Box<BranchData>>,
+    pub branch_update: Option<Box<BranchData>>,
     /// The data for the panels and tables, if the UI requested it. It is not needed for animation.
     pub text: Option<Box<Text>>,
 }
@@ -125,7 +126,7 @@ pub struct BranchData {
     pub samples: Vec<Sample>,
     /// All operations of the history that is being played, with their times. They replace the operations that
     /// the UI has stored.
-    pub done: Vec<(u64, Operation)>,
+    pub applied_operations: Vec<TimedOperation>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,16 +160,16 @@ pub struct Spread {
     /// Whether any message that carries writes is in flight or waiting to be sent.
     pub pending: bool,
     /// Whether the gossip strategy includes anti-entropy repair.
-    pub repairs: bool,
+    pub has_anti_entropy: bool,
     /// Whether the network is partitioned.
-    pub cut: bool,
+    pub is_partitioned: bool,
     /// The number of node pairs whose path is individually blocked in one or both directions.
     pub paths_cut: u32,
 }
 
 impl Spread {
     pub fn has_cuts(&self) -> bool {
-        self.cut || self.paths_cut > 0
+        self.is_partitioned || self.paths_cut > 0
     }
 }
 
@@ -187,7 +188,7 @@ pub struct Sample {
     /// The number of bytes sent since the run started.
     pub bytes: u64,
     /// The number of messages delivered since the run started whose kind can carry writes.
-    pub arrived: u64,
+    pub payload_delivered: u64,
 }
 
 /// The data for the text panels and tables, which the UI requests less often than animation data.
@@ -204,11 +205,18 @@ pub struct Text {
     /// The recent writes whose propagation is tracked, newest first.
     pub writes: Vec<WriteLine>,
     /// The additional data that the selected visualisation needs, such as a matrix.
-    pub shown: ViewData,
+    pub view_data: ViewData,
     /// The node that the most peers suspect of having failed, if any, and the number of those peers.
-    pub suspect: Option<(NodeId, u32)>,
+    pub suspect: Option<Suspect>,
     /// The details of the message that the user has selected, if they are still available.
     pub message: Option<Box<MessageLine>>,
+}
+
+/// A node, and the number of peers that suspect it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspect {
+    pub node: NodeId,
+    pub peers: u32,
 }
 
 /// The additional data that a particular visualisation needs, in response to a `ViewRequest`.
@@ -280,11 +288,18 @@ pub struct MessageLine {
     pub number: u64,
     pub bytes: u32,
     /// The key and value of each contained write; at most [`CARRIED_SHOWN_MAX`].
-    pub carried: Vec<(String, String)>,
-    /// The number of writes in the message, including superseded writes and those omitted from `carried`.
+    pub carried_writes: Vec<CarriedWrite>,
+    /// The number of writes in the message, including superseded writes and those omitted from `carried_writes`.
     pub writes: u32,
     /// The drop reason, if the message was lost.
     pub fate: Option<Fate>,
+}
+
+/// A write in a message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CarriedWrite {
+    pub key: String,
+    pub description: String,
 }
 
 /// Maximum number of writes listed per message.
@@ -309,7 +324,7 @@ pub struct Totals {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sent {
     /// Whether the write has reached all running nodes. If so, the counts end at that time instead of now.
-    pub is_whole: bool,
+    pub is_complete: bool,
     /// The number of messages of all kinds sent since the write.
     pub messages: u64,
     /// The number of messages sent since the write whose kind can carry writes.
@@ -360,16 +375,16 @@ pub struct Detail {
     /// The side of the network partition that the node is on; `None` without a partition.
     pub group: Option<u8>,
     /// The faults injected into the node's process, clock and network paths.
-    pub trouble: NodeFaults,
+    pub faults: NodeFaults,
     /// The time at which the node received the highlighted write, and the number of hops that the write took.
-    pub learned: Option<Arrival>,
+    pub arrival: Option<Arrival>,
     /// The hops by which the highlighted write reached this node, in order; empty if the node lacks that
     /// write.
     pub path: Vec<Hop>,
     /// The reason that this node has not received the highlighted write; `None` if it has.
-    pub why: Option<Explanation>,
+    pub missing_reason: Option<Explanation>,
     /// The node's store, member list and counters; `None` if the node is not running.
-    pub inside: Option<NodeInternals>,
+    pub internals: Option<NodeInternals>,
     /// The other nodes, grouped by the membership status that they report for this node.
     pub peer_views: Vec<StatusGroup>,
 }
@@ -382,7 +397,14 @@ pub struct Hop {
     /// The simulated time at which the message reached node `to`, in microseconds.
     pub at_us: u64,
     /// The kind of the message and the reason that it was sent, if known.
-    pub by: Option<(MessageKind, Cause)>,
+    pub message: Option<HopMessage>,
+}
+
+/// The kind of a message, and the reason that it was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HopMessage {
+    pub kind: MessageKind,
+    pub cause: Cause,
 }
 
 /// A running node's internal state.
@@ -395,13 +417,13 @@ pub struct NodeInternals {
     /// The first entries of the node's store, sorted by key.
     pub entries: Vec<EntryLine>,
     /// The number of store entries that did not fit in `entries`.
-    pub entries_unseen: u32,
+    pub entries_omitted: u32,
     /// At most [`MEMBERS_SHOWN_MAX`] members: those that are not alive first, then by name.
     pub members: Vec<MemberLine>,
     /// The number of members that the node considers alive, joining, suspect, down, leaving and left.
-    pub believed: [u32; 6],
+    pub status_counts: [u32; 6],
     /// Each node's status in this node's member list, by node index; `None` for an unknown node.
-    pub beliefs: Vec<Option<Status>>,
+    pub member_statuses: Vec<Option<Status>>,
     /// The configuration of the node's rate limiter.
     pub limiter: LimiterConfig,
     /// The tokens left in the node's rate limiter; `None` without a limit.
@@ -449,5 +471,5 @@ pub struct MemberLine {
     pub incarnation: Incarnation,
     pub linked: bool,
     /// How long the inspected node has been waiting for a response from this member, in microseconds.
-    pub silent_us: Option<u64>,
+    pub unanswered_us: Option<u64>,
 }

@@ -11,4 +11,4 @@ mod command;
 
 pub use command::*;
 pub use frame::*;
-pub use operation::Operation;
+pub use operation::{Operation, TimedOperation};

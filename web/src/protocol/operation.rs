@@ -110,6 +110,20 @@ pub enum Operation {
     OutboundOnly(u32),
 }
 
+/// An operation and its time. Shared Lab URLs encode the fields in this order.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TimedOperation {
+    /// The time since the start of the run, in microseconds.
+    pub at_us: u64,
+    pub operation: Operation,
+}
+
+impl TimedOperation {
+    pub fn new(at_us: u64, operation: Operation) -> Self {
+        Self { at_us, operation }
+    }
+}
+
 /// An operation in the simulator's terms.
 pub(crate) enum SimInput {
     Act(Act),
@@ -153,7 +167,7 @@ pub(crate) fn to_sim_input(operation: &Operation, groups: &[u8]) -> SimInput {
             Act::Slow { node: *node, delay_us: Duration::from_micros(*delay_us) }
         }
         Operation::Skew { node, skew_us } => Act::Clock { node: *node, skew_us: *skew_us },
-        Operation::Cut(_) => Act::Partition { groups: parts(groups) },
+        Operation::Cut(_) => Act::Partition { groups: partition_sides(groups) },
         Operation::CutOneWay { from, to } => Act::CutOneWay { from: *from, to: *to },
         Operation::DelayLink { a, b, latency_us } => {
             let latency = latency_us.map(|us| Latency::Fixed(Duration::from_micros(us)));
@@ -233,7 +247,7 @@ pub fn is_write(operation: &Operation) -> bool {
 }
 
 /// Returns the nodes on each side of a network partition, given the side that each node is on.
-pub(crate) fn parts(groups: &[u8]) -> Vec<Vec<u32>> {
+pub(crate) fn partition_sides(groups: &[u8]) -> Vec<Vec<u32>> {
     let count = groups.iter().max().map_or(0, |last| usize::from(*last) + 1);
     let mut parts = vec![Vec::new(); count];
     for (node, group) in (0..).zip(groups) {
@@ -275,7 +289,7 @@ mod tests {
         let halves = split(&[], 4, &[2, 3]).unwrap();
         assert_eq!(halves, [0, 0, 1, 1]);
         assert_eq!(split(&halves, 4, &[1, 3]).unwrap(), [0, 1, 2, 3]);
-        assert_eq!(parts(&[0, 1, 0]), [vec![0, 2], vec![1]]);
+        assert_eq!(partition_sides(&[0, 1, 0]), [vec![0, 2], vec![1]]);
         assert!(split(&[], 4, &[]).is_err(), "one side is empty");
         assert!(split(&[], 2, &[0, 1]).is_err(), "the other side is empty");
         assert!(split(&[], 2, &[2]).is_err(), "no such node");

@@ -36,7 +36,7 @@ pub struct PathSymbols {
     pub slow: bool,
     /// Whether the cluster diagram draws circles around nodes to show that a network partition has separated
     /// them.
-    pub parts: bool,
+    pub partition_circles: bool,
     /// Whether the cluster diagram draws a network partition as a line through the ring.
     pub border: bool,
 }
@@ -103,7 +103,7 @@ impl NameList {
         few
     }
 
-    fn words(&self) -> Option<String> {
+    fn to_text(&self) -> Option<String> {
         let names: Vec<&str> = self.names.iter().map(NodeId::as_str).collect();
         match (names.is_empty(), self.more) {
             (true, _) => None,
@@ -123,11 +123,11 @@ impl NodeFaults {
                 Some(format!("{}, {}", seconds(us.unsigned_abs()), if us > 0 { "ahead" } else { "behind" }))
             }
         };
-        let to = self.cut_to.words().map(|names| format!("to {names}"));
-        let from = self.cut_from.words().map(|names| format!("from {names}"));
+        let to = self.cut_to.to_text().map(|names| format!("to {names}"));
+        let from = self.cut_from.to_text().map(|names| format!("from {names}"));
         let cut: Vec<String> = to.into_iter().chain(from).collect();
         let cut = (!cut.is_empty()).then(|| ("Blocked paths", cut.join("; ")));
-        let delayed = self.delayed.words().map(|names| ("Slow paths", format!("to and from {names}")));
+        let delayed = self.delayed.to_text().map(|names| ("Slow paths", format!("to and from {names}")));
         let skew = ahead.map(|words| ("Clock skew", words));
         let nat = self.is_behind_nat.then(|| ("Network", "behind NAT".to_owned()));
         let mode = self.is_outbound_only.then(|| ("Mode", "outbound-only".to_owned()));
@@ -136,7 +136,7 @@ impl NodeFaults {
 }
 
 /// Formats a number of blocked network paths, as in "2 paths blocked".
-pub fn paths_cut_words(count: u32) -> String {
+pub fn blocked_paths_label(count: u32) -> String {
     if count == 1 {
         "1 path blocked".to_owned()
     } else {
@@ -187,6 +187,6 @@ mod tests {
                 "Slow paths to and from n0, n1, n2, n3, n4, n5, n6, n7 and 2 more"
             ]
         );
-        assert_eq!([1, 1_200].map(paths_cut_words), ["1 path blocked", "1,200 paths blocked"]);
+        assert_eq!([1, 1_200].map(blocked_paths_label), ["1 path blocked", "1,200 paths blocked"]);
     }
 }

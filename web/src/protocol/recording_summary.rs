@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct RecordingSummary {
     pub name: String,
     /// A description of what was recorded, such as "the Lab, 50 nodes, seed 42"; empty if the file has none.
-    pub of: String,
+    pub description: String,
     /// The playback position at which the recording is first shown, in microseconds. It is the time of the
     /// latest incident. Without incidents, it is just before the last write, or else the start.
-    pub opens_us: u64,
+    pub initial_position_us: u64,
     pub names: Vec<NodeId>,
     /// The number of nodes that contributed trace events to the recording, as opposed to only being mentioned
     /// in other nodes' events.

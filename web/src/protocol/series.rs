@@ -2,6 +2,7 @@
 //! resolution, and the operations applied to the cluster.
 
 use crate::protocol::frame::Sample;
+use crate::protocol::operation::TimedOperation;
 use crate::protocol::operation::{Operation, is_write};
 
 /// Maximum number of data points stored for the chart, which is twice the pixel width of a large screen.
@@ -16,7 +17,7 @@ const OPERATIONS_MAX: usize = 500;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Series {
     samples: Vec<Sample>,
-    operations: Vec<(u64, Operation)>,
+    operations: Vec<TimedOperation>,
     /// Whether downsampling keeps every sample at which the number of nodes with the latest write changes.
     keeps_steps: bool,
 }
@@ -29,7 +30,7 @@ impl Series {
     }
 
     /// Appends samples and operations.
-    pub fn extend(&mut self, samples: &[Sample], operations: &[(u64, Operation)]) {
+    pub fn extend(&mut self, samples: &[Sample], operations: &[TimedOperation]) {
         if !operations.is_empty() {
             self.operations.extend_from_slice(operations);
             self.forget_operations();
@@ -43,7 +44,8 @@ impl Series {
     /// Drops every second sample, but keeps the newest. It also keeps the samples at which a write starts and
     /// finishes propagating, because their difference gives the traffic for that write.
     fn downsample(&mut self) {
-        let mut writes = self.operations.iter().filter(|(_, operation)| is_write(operation)).peekable();
+        let mut writes =
+            self.operations.iter().filter(|TimedOperation { operation, .. }| is_write(operation)).peekable();
         let count = self.samples.len();
         let mut at = 0;
         let mut informed = 0;
@@ -53,7 +55,9 @@ impl Series {
             let is_step = std::mem::replace(&mut informed, sample.informed) != sample.informed;
             let mut is_bound =
                 written_us.take_if(|us| *us < sample.at_us && sample.informed == sample.up).is_some();
-            while let Some((us, _)) = writes.next_if(|(us, _)| *us <= sample.at_us) {
+            while let Some(TimedOperation { at_us: us, .. }) =
+                writes.next_if(|TimedOperation { at_us: us, .. }| *us <= sample.at_us)
+            {
                 written_us = Some(*us);
                 is_bound = true;
             }
@@ -64,11 +68,15 @@ impl Series {
     /// Drops the oldest operations beyond `OPERATIONS_MAX`. Setting changes are always kept, because the
     /// current settings are computed from them. There are few of them, because the user makes them by hand.
     fn forget_operations(&mut self) {
-        let passing = self.operations.iter().filter(|(_, operation)| !sets(operation)).count();
+        let passing = self
+            .operations
+            .iter()
+            .filter(|TimedOperation { operation, .. }| !changes_setting(operation))
+            .count();
         let mut too_many = passing.saturating_sub(OPERATIONS_MAX);
         if too_many > 0 {
-            self.operations.retain(|(_, operation)| {
-                let goes = too_many > 0 && !sets(operation);
+            self.operations.retain(|TimedOperation { operation, .. }| {
+                let goes = too_many > 0 && !changes_setting(operation);
                 too_many -= usize::from(goes);
                 !goes
             });
@@ -79,7 +87,7 @@ impl Series {
     #[must_use]
     pub fn until(&self, us: u64) -> Self {
         let samples = &self.samples[..self.samples.partition_point(|sample| sample.at_us <= us)];
-        let operations = &self.operations[..self.operations.partition_point(|(at_us, _)| *at_us <= us)];
+        let operations = &self.operations[..self.operations.partition_point(|timed| timed.at_us <= us)];
         Self { samples: samples.to_vec(), operations: operations.to_vec(), keeps_steps: self.keeps_steps }
     }
 
@@ -88,7 +96,7 @@ impl Series {
     }
 
     /// Returns the operations and their times.
-    pub fn operations(&self) -> &[(u64, Operation)] {
+    pub fn operations(&self) -> &[TimedOperation] {
         &self.operations
     }
 
@@ -105,7 +113,7 @@ impl Series {
 }
 
 /// Returns `true` if the operation changes a setting that stays in effect.
-fn sets(operation: &Operation) -> bool {
+fn changes_setting(operation: &Operation) -> bool {
     matches!(
         operation,
         Operation::Tune(_) | Operation::Network(_) | Operation::Zones { .. } | Operation::Move { .. }
@@ -126,7 +134,7 @@ mod tests {
     fn long_run_keeps_shape_in_bounded_memory() {
         let mut series = Series::default();
         for at in 0..100_000 {
-            series.extend(&[sample(at, at)], &[(at, Operation::Heal)]);
+            series.extend(&[sample(at, at)], &[TimedOperation::new(at, Operation::Heal)]);
         }
         assert!(series.samples().len() <= SAMPLES_MAX);
         assert!(series.operations().len() == OPERATIONS_MAX);
@@ -139,7 +147,7 @@ mod tests {
     fn write_cost_stays_exact_after_thinning() {
         let write = Operation::Write { node: 0, key: "k".into(), value: "v".into() };
         let mut series = Series::default();
-        series.extend(&[], &[(101_000, write)]);
+        series.extend(&[], &[TimedOperation::new(101_000, write)]);
         for at in 0..50_000 {
             series.extend(&[Sample { informed: if at < 112 { 1 } else { 9 }, up: 9, ..sample(at, at) }], &[]);
         }
@@ -148,16 +156,19 @@ mod tests {
 
     #[test]
     fn setting_changes_are_never_dropped() {
-        let set = [(1, Operation::Tune(Tuning::default())), (3, Operation::Network(Network::default()))];
+        let set = [
+            TimedOperation::new(1, Operation::Tune(Tuning::default())),
+            TimedOperation::new(3, Operation::Network(Network::default())),
+        ];
         let mut series = Series::default();
-        series.extend(&[], &[set[0].clone(), (2, Operation::Heal), set[1].clone()]);
+        series.extend(&[], &[set[0].clone(), TimedOperation::new(2, Operation::Heal), set[1].clone()]);
         for at in 4..=2_000 {
-            series.extend(&[], &[(at, Operation::Heal)]);
+            series.extend(&[], &[TimedOperation::new(at, Operation::Heal)]);
         }
         assert_eq!((&series.operations()[..2], series.operations().len()), (&set[..], OPERATIONS_MAX + 2));
         assert_eq!(
             series.operations()[2],
-            (2_001 - OPERATIONS_MAX as u64, Operation::Heal),
+            TimedOperation::new(2_001 - OPERATIONS_MAX as u64, Operation::Heal),
             "the newest other operations are kept"
         );
         assert_eq!(series.until(2).operations(), &set[..1]);

@@ -2,7 +2,7 @@
 
 use super::keys;
 use super::state::{FileStatus, State};
-use crate::browser::files::{self, Given};
+use crate::browser::files::{self, LoadedFile};
 use crate::browser::{Job, Listener, page};
 use crate::lab::model::keys as lab_keys;
 use crate::lab::scenario_file::{self, Changed};
@@ -39,7 +39,7 @@ pub struct ReplayProps {
 #[derive(Debug)]
 pub enum Msg {
     Viewer(ViewerMsg),
-    OpenFile(Given),
+    OpenFile(LoadedFile),
     /// Dismisses the error about a file that failed to open.
     DismissFile,
     /// The user pressed a key that changes the cluster in the Lab.
@@ -96,7 +96,7 @@ impl Component for Replay {
             Msg::Viewer(message) => needs_render = self.on_viewer(ctx, message),
             Msg::OpenFile(file) => self.open_file(ctx, file),
             Msg::DismissFile => self.state.file = FileStatus::Idle,
-            Msg::LabShortcut => self.state.viewer.refused = Some(READ_ONLY.to_owned()),
+            Msg::LabShortcut => self.state.viewer.rejection = Some(READ_ONLY.to_owned()),
         }
         if needs_render {
             self.driver.invalidate();
@@ -163,7 +163,7 @@ impl Replay {
                     dialog.record = Some(record);
                 }
             }
-            Report::Rejected(why) => self.state.viewer.refused = Some(why),
+            Report::Rejected(why) => self.state.viewer.rejection = Some(why),
             Report::Idle => needs_render = false,
             Report::TraceHash { .. } | Report::Replayed(_) => {
                 self.driver.error = Some("unexpected response from the worker".to_owned())
@@ -217,7 +217,7 @@ impl Replay {
     }
 
     /// Opens a recording, or passes a scenario file to the Lab.
-    fn open_file(&mut self, ctx: &Context<Self>, mut file: Given) {
+    fn open_file(&mut self, ctx: &Context<Self>, mut file: LoadedFile) {
         match file.bytes.as_deref().ok().and_then(scenario_file::run_in) {
             Some(Ok(query)) => {
                 ctx.props().on_run.emit(query.to_owned().into());

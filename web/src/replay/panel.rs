@@ -1,6 +1,6 @@
 //! The panel that summarises a recording, and the placeholder shown while no recording is open.
 
-use crate::browser::files::{self, Given};
+use crate::browser::files::{self, LoadedFile};
 use crate::format::{counted, group, listed, nodes, seconds, zone};
 use crate::protocol::recording_summary::{Incident, RecordingSummary as Recorded};
 use crate::route::{Route, Section};
@@ -16,7 +16,7 @@ const FILE_ID: &str = "trace-file";
 const MISSING_NAMES_MAX: usize = 24;
 
 /// Renders the button that opens a trace file. It is styled as the primary action if `is_first` is set.
-fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
+fn open_trace(is_first: bool, on_file: &Callback<LoadedFile>) -> Html {
     let on_file = on_file.clone();
     let onchange = Callback::from(move |event: Event| {
         let on_file = on_file.clone();
@@ -37,7 +37,7 @@ fn open_trace(is_first: bool, on_file: &Callback<Given>) -> Html {
 }
 
 /// Renders the placeholder that is shown until a recording is opened.
-pub(super) fn no_recording(on_file: &Callback<Given>) -> Html {
+pub(super) fn no_recording(on_file: &Callback<LoadedFile>) -> Html {
     html! {
         <section class="panel replay-empty" aria-label="No recording" data-testid="replay-empty">
             <h2>{ "Replay a recording" }</h2>
@@ -63,7 +63,7 @@ pub(super) fn no_recording(on_file: &Callback<Given>) -> Html {
 pub(super) fn recording(
     recorded: &Recorded,
     now_us: u64,
-    on_file: &Callback<Given>,
+    on_file: &Callback<LoadedFile>,
     on_seek: Callback<u64>,
     panel_links: Html,
 ) -> Html {
@@ -140,8 +140,8 @@ fn missing_members(missing: &[NodeId]) -> Html {
 
 fn facts(recorded: &Recorded) -> Vec<Fact> {
     let mut facts: Vec<Fact> = vec![("File", recorded.name.clone())];
-    if !recorded.of.is_empty() {
-        facts.push(("Source", recorded.of.clone()));
+    if !recorded.description.is_empty() {
+        facts.push(("Source", recorded.description.clone()));
     }
     facts.push(("Nodes", group(recorded.names.len() as u64)));
     facts.push(("Events", group(recorded.records)));

@@ -5,7 +5,7 @@ use super::keys;
 use super::panel::{no_recording, recording, summary_line};
 use super::state::FileStatus;
 use crate::protocol::recording_summary::RecordingSummary;
-use crate::ui::share::{Intent, offers, part};
+use crate::ui::share::{Intent, offers, section};
 use crate::ui::{Dialog, Notice, SourceBar, Tone, key_list};
 use crate::viewer::driver::ViewerMsg;
 use crate::viewer::export;
@@ -85,7 +85,7 @@ impl Replay {
         let files = export::offers(&self.state.viewer, dialog.record.as_deref());
         html! {
             <Dialog title="Export" testid="share" onclose={on.reform(|()| Intent::Close)}>
-                { part("Files", export::HINT, offers(&files, dialog.error.as_ref(), &on)) }
+                { section("Files", export::HINT, offers(&files, dialog.error.as_ref(), &on)) }
             </Dialog>
         }
     }
@@ -105,7 +105,7 @@ fn chart_values(ctx: &Context<Replay>) -> Callback<f64, String> {
 
 /// Describes the position at which the recording opened, while playback is paused there.
 fn hint(summary: &RecordingSummary, viewer: &Viewer) -> Option<String> {
-    if viewer.latest.now_us != summary.opens_us || !viewer.playback.is_idle() {
+    if viewer.latest.now_us != summary.initial_position_us || !viewer.playback.is_idle() {
         return None;
     }
     Some(match summary.incidents.last() {
@@ -113,7 +113,9 @@ fn hint(summary: &RecordingSummary, viewer: &Viewer) -> Option<String> {
         Some(incident) => {
             format!("Latest incident: {}", incident.text.split(": ").next().unwrap_or_default())
         }
-        None if summary.opens_us > 0 => "Paused just before the last write. Press Play or Space.".to_owned(),
+        None if summary.initial_position_us > 0 => {
+            "Paused just before the last write. Press Play or Space.".to_owned()
+        }
         None => PAUSED_HINT.to_owned(),
     })
 }

@@ -1,6 +1,6 @@
 //! Replay's state: a viewer, and the progress of opening a file. It uses no DOM, clock or canvas.
 
-use crate::browser::files::Given;
+use crate::browser::files::LoadedFile;
 use crate::draw::views::ViewKind;
 use crate::protocol::Command;
 use crate::protocol::recording_summary::RecordingSummary;
@@ -29,7 +29,7 @@ pub(super) enum FileStatus {
 
 impl State {
     /// Sends a file to the worker. A recording that is already open stays until the new file has been parsed.
-    pub(super) fn open_file(&mut self, file: Given) -> Vec<Command> {
+    pub(super) fn open_file(&mut self, file: LoadedFile) -> Vec<Command> {
         self.viewer.dismiss_error();
         match file.bytes {
             Ok(bytes) => {
@@ -61,14 +61,14 @@ impl State {
         if self.file == FileStatus::Loading {
             self.file = FileStatus::Idle;
         }
-        let opens_us = summary.opens_us;
+        let initial_position_us = summary.initial_position_us;
         // A write spreads too fast to see in real time, whereas an incident lasts for seconds.
         self.viewer.playback.speed = if summary.incidents.is_empty() { SLOW } else { REAL_TIME };
         self.viewer.selection.node = None;
         self.viewer.display.view_kind_is_own = false;
         self.viewer.open(run, Source::Recording(summary), ViewKind::default());
-        if opens_us > 0 {
-            self.viewer.seek(opens_us);
+        if initial_position_us > 0 {
+            self.viewer.seek(initial_position_us);
         }
         self.viewer.request_report()
     }

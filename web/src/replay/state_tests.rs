@@ -23,7 +23,7 @@ impl Pair {
     fn open(&mut self, files: &[&str]) {
         let mut commands = VecDeque::new();
         for text in files {
-            let file = Given { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) };
+            let file = LoadedFile { name: "run.jsonl".into(), bytes: Ok(text.as_bytes().to_vec()) };
             commands.extend(self.state.open_file(file));
         }
         self.execute(commands);

@@ -26,7 +26,14 @@ pub struct EventList<'a> {
     pub rows: Vec<Html>,
     /// The title and hint of the placeholder that is shown if there are no events. They are not used if the
     /// list is empty only because of the user's filter.
-    pub empty: Option<(&'static str, &'static str)>,
+    pub empty: Option<Placeholder>,
+}
+
+/// The text that replaces an empty list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Placeholder {
+    pub title: &'static str,
+    pub hint: &'static str,
 }
 
 impl EventList<'_> {
@@ -38,8 +45,10 @@ impl EventList<'_> {
             let onclick = self.on_filter.reform(move |_| FilterEdit::Toggle(topic));
             switch(word.into(), None, id("group-") + word, self.filter.shows(topic), onclick)
         });
-        let (title, hint) =
-            self.empty.unwrap_or(("No matching events", "Shorten the search, or enable more event types."));
+        let Placeholder { title, hint } = self.empty.unwrap_or(Placeholder {
+            title: "No matching events",
+            hint: "Shorten the search, or enable more event types.",
+        });
         html! {
             <Panel key="events" title="Events" testid={id("events")} class="events" actions={self.actions}>
                 <input class="input" type="search" id={id("event-words")} data-testid={id("event-words")} placeholder="Search"

@@ -1,10 +1,11 @@
 //! Labelled form controls. They display validation errors, but the caller validates the values.
 
+use super::segmented::Choice;
 use crate::browser::element;
 use yew::prelude::*;
 
 struct Label<'a> {
-    words: &'a AttrValue,
+    text: &'a AttrValue,
     /// The `id` of the control. Its hint and error elements have the IDs `{id}-hint` and `{id}-error`.
     id: &'a AttrValue,
     hint: Option<&'a AttrValue>,
@@ -17,7 +18,7 @@ fn field(label: Label<'_>, control: Html) -> Html {
     html! {
         <div class="field">
             <label class="field-label" for={id.clone()}>
-                <span>{ label.words }</span>
+                <span>{ label.text }</span>
             </label>
             { control }
             if let Some(error) = label.error {
@@ -75,7 +76,7 @@ pub fn TextField(props: &TextFieldProps) -> Html {
     };
     let hint = props.hint.as_ref();
     let error = props.error.as_ref();
-    field(Label { words: &props.label, id: &props.id, hint, error }, control)
+    field(Label { text: &props.label, id: &props.id, hint, error }, control)
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]
@@ -86,11 +87,11 @@ pub struct SelectProps {
     #[prop_or_default]
     pub id: Option<AttrValue>,
     pub value: AttrValue,
-    /// The options to choose from, each as a value and its displayed label.
-    pub options: Vec<(AttrValue, AttrValue)>,
+    /// The options to choose from.
+    pub options: Vec<Choice>,
     /// The label shown if the value matches no option.
     #[prop_or_default]
-    pub otherwise: Option<AttrValue>,
+    pub fallback_label: Option<AttrValue>,
     pub onchange: Callback<String>,
     /// The `id` of the element that describes this control to screen readers.
     #[prop_or_default]
@@ -108,14 +109,14 @@ pub fn Select(props: &SelectProps) -> Html {
         use_effect(move || element::choose(&element, &value));
     }
     let onchange = props.onchange.reform(|event: Event| element::value(&event));
-    let is_known = props.options.iter().any(|(value, _)| *value == props.value);
+    let is_known = props.options.iter().any(|choice| choice.value == props.value);
     html! {
         <select class="input" ref={element} id={props.id.clone()} {onchange}
             aria-describedby={props.described_by.clone()} data-testid={props.testid.clone()}>
-            if let (false, Some(words)) = (is_known, &props.otherwise) {
+            if let (false, Some(words)) = (is_known, &props.fallback_label) {
                 <option key="" value={props.value.clone()} disabled=true>{ words }</option>
             }
-            { for props.options.iter().map(|(value, label)| html! {
+            { for props.options.iter().map(|Choice { value, label }| html! {
                 <option key={format!("={value}")} value={value.clone()}>{ label }</option>
             }) }
         </select>
@@ -128,8 +129,8 @@ pub struct SelectFieldProps {
     /// The `id` and `data-testid` of the `<select>` element.
     pub id: AttrValue,
     pub value: AttrValue,
-    /// The options to choose from, each as a value and its displayed label.
-    pub options: Vec<(AttrValue, AttrValue)>,
+    /// The options to choose from.
+    pub options: Vec<Choice>,
     pub onchange: Callback<String>,
     #[prop_or_default]
     pub hint: Option<AttrValue>,
@@ -144,7 +145,7 @@ pub fn SelectField(props: &SelectFieldProps) -> Html {
                 described_by={described_by(&props.id, props.hint.is_some(), false)} />
     };
     let hint = props.hint.as_ref();
-    field(Label { words: &props.label, id: &props.id, hint, error: None }, control)
+    field(Label { text: &props.label, id: &props.id, hint, error: None }, control)
 }
 
 #[derive(Clone, Debug, PartialEq, Properties)]

@@ -16,7 +16,7 @@ pub fn one_line(name: &str) -> Html {
 /// would reorder adjacent digits and punctuation, and different names could look identical.
 pub fn isolate_bidi(name: &str) -> Html {
     html! {
-        <bdi dir="ltr">{ for parts(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
+        <bdi dir="ltr">{ for split_by_direction(name).into_iter().map(|part| match part.starts_with(is_right_to_left) {
             true => html! { <bdi>{ part }</bdi> },
             false => part.into(),
         }) }</bdi>
@@ -25,7 +25,7 @@ pub fn isolate_bidi(name: &str) -> Html {
 
 /// Splits a name into pieces of right-to-left text, including their inner spaces, and the other text between
 /// those pieces.
-fn parts(mut name: &str) -> Vec<&str> {
+fn split_by_direction(mut name: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     while let Some(start) = name.find(is_right_to_left) {
         let (before, rest) = name.split_at(start);
@@ -63,6 +63,6 @@ mod tests {
         assert_eq!(tail("config/production/flags/עברית/פריט-0867"), Some("פריט-0867"));
         assert_eq!(tail("config/production/flags/אנציקלופדיההגדולה"), None);
         assert_eq!(tail("config/color"), None);
-        assert_eq!(parts("b/שלום רב 1/עולם"), ["b/", "שלום רב", " 1/", "עולם", ""]);
+        assert_eq!(split_by_direction("b/שלום רב 1/עולם"), ["b/", "שלום רב", " 1/", "עולם", ""]);
     }
 }

@@ -22,7 +22,7 @@ impl Form<'_> {
         let strategy = self.setup.strategy;
         html! {
             <SelectField label="Strategy" id={self.id("strategy")} value={strategy.as_str()} hint={explanation(strategy)}
-                options={["random", "tree", "hybrid", "plumtree"].map(|word| (word.into(), title(word).into())).to_vec()}
+                options={["random", "tree", "hybrid", "plumtree"].map(|word| Choice::new(word, title(word))).to_vec()}
                 onchange={self.on.reform(|word: String| Edit::Strategy(word.parse().unwrap_or_default()))} />
         }
     }
@@ -37,7 +37,7 @@ impl Form<'_> {
         });
         let kind = html! {
             <SelectField label="Algorithm" id={self.id("limiter")} value={limiter.as_str()}
-                options={limiters.map(|(word, label)| (word.into(), label.into())).to_vec()}
+                options={limiters.map(|(word, label)| Choice::new(word, label)).to_vec()}
                 onchange={self.on.reform(|word: String| Edit::Limiter(LimiterKind::parse(&word)))} />
         };
         let tokens = (limiter != LimiterKind::Unlimited).then(|| self.row(&[Field::Tokens, Field::Refill]));

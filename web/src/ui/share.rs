@@ -82,7 +82,7 @@ pub fn field(
 }
 
 /// Renders one section of a share dialog, with a heading, a hint and the controls in `body`.
-pub fn part(title: &'static str, hint: &str, body: Html) -> Html {
+pub fn section(title: &'static str, hint: &str, body: Html) -> Html {
     html! { <section class="share-part" aria-label={title}><h3>{ title }</h3><p class="field-hint">{ hint }</p>{ body }</section> }
 }
 

@@ -59,11 +59,18 @@ pub fn fact_list(testid: &'static str, facts: Vec<Fact>) -> Html {
 #[derive(Debug)]
 pub struct RowField<R> {
     /// The column's heading and how its cells are rendered; `None` if the column is only exported.
-    shown: Option<(&'static str, Cell<R>)>,
+    shown: Option<VisibleColumn<R>>,
     /// The column's name in the header row of CSV exports.
     pub name: &'static str,
     /// Returns this column's value for a row, as written to CSV exports, or `None` if the value is unknown.
     pub value: fn(&R) -> Option<String>,
+}
+
+/// How a column is displayed.
+#[derive(Debug)]
+struct VisibleColumn<R> {
+    title: &'static str,
+    cell: Cell<R>,
 }
 
 /// How a displayed cell is rendered.
@@ -83,23 +90,23 @@ impl<R> RowField<R> {
 
     /// Makes the column visible under the heading `title`, with its values formatted as integers.
     pub const fn count(self, title: &'static str) -> Self {
-        Self { shown: Some((title, Cell::Count)), ..self }
+        Self { shown: Some(VisibleColumn { title, cell: Cell::Count }), ..self }
     }
 
     /// Makes the column visible under the heading `title`, with its cells rendered by `cell`.
     pub const fn shown(self, title: &'static str, cell: fn(&R) -> Html) -> Self {
-        Self { shown: Some((title, Cell::Markup(cell))), ..self }
+        Self { shown: Some(VisibleColumn { title, cell: Cell::Markup(cell) }), ..self }
     }
 
     /// Returns the heading and alignment with which this column is displayed, or `None` if the column is only
     /// exported.
     pub fn column(&self) -> Option<Column> {
-        let (title, cell) = self.shown.as_ref()?;
+        let VisibleColumn { title, cell } = self.shown.as_ref()?;
         Some(Column { title: (*title).into(), is_number: matches!(cell, Cell::Count) })
     }
 
     pub fn cell(&self, row: &R) -> Option<Html> {
-        Some(match self.shown.as_ref()?.1 {
+        Some(match self.shown.as_ref()?.cell {
             Cell::Markup(cell) => html! { <td>{ cell(row) }</td> },
             Cell::Count => {
                 let count = (self.value)(row).and_then(|count| count.parse::<u64>().ok());

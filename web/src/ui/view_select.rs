@@ -1,6 +1,7 @@
 //! The selector for the visualisation of a cluster.
 
 use super::field::Select;
+use super::segmented::Choice;
 use crate::draw::views::ViewKind;
 use yew::prelude::*;
 
@@ -18,7 +19,7 @@ pub fn view_select(
     };
     let options = ViewKind::all().filter(is_there);
     let options =
-        options.map(|view_kind| (view_kind.as_str().into(), view_kind.title().into())).collect::<Vec<_>>();
+        options.map(|view_kind| Choice::new(view_kind.as_str(), view_kind.title())).collect::<Vec<_>>();
     html! {
         <>
             <label class="sr-only" for={id}>{ "View" }</label>

@@ -15,7 +15,7 @@ pub(crate) fn curve(samples: &[Sample]) -> String {
             sample.messages.to_string(),
             sample.payload.to_string(),
             sample.bytes.to_string(),
-            sample.arrived.to_string(),
+            sample.payload_delivered.to_string(),
         ]);
     }
     text
@@ -44,7 +44,7 @@ mod tests {
             messages: 40,
             payload: 4,
             bytes: 1_234,
-            arrived: 2,
+            payload_delivered: 2,
         };
         assert_eq!(curve(&[sample]).lines().nth(1), Some("1.250000,3,5,40,4,1234,2"));
         let row = Row {

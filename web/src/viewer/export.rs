@@ -38,7 +38,7 @@ pub fn offers(viewer: &Viewer, record: Option<&Record>) -> Vec<Offer> {
 pub fn save(export: Export, stem: &str, record: &Record, viewer: &Viewer, driver: &Driver) -> bool {
     match export {
         Export::Picture => {
-            let ground = Palette::of(driver.is_dark).ground;
+            let ground = Palette::of(driver.is_dark).background;
             files::save_picture(&format!("{stem}.png"), &driver.canvases.canvases.each_ref(), ground)
         }
         Export::Curve => {

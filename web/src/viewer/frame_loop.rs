@@ -93,8 +93,8 @@ impl Driver {
             self.lacks_text = false;
             return Some(Request::new(PlaybackCommand::Report, viewer.report_options()));
         }
-        let to_us = match viewer.playback.goal_us {
-            Some(goal_us) => goal_us,
+        let to_us = match viewer.playback.target_us {
+            Some(target_us) => target_us,
             None => self.pace.take(viewer.latest.now_us)?,
         };
         self.requested_us = to_us.saturating_sub(viewer.latest.now_us);
@@ -107,8 +107,8 @@ impl Driver {
 /// Limits the playback `speed` so that the user can see in-flight messages that carry writes.
 fn slow_motion(speed: f64, frame: &Frame) -> f64 {
     let in_transit = frame.flights.iter().filter(|flight| {
-        flight.payload && flight.sent_us.saturating_add(u64::from(flight.travels_us)) > frame.now_us
+        flight.payload && flight.sent_us.saturating_add(u64::from(flight.transit_us)) > frame.now_us
     });
-    let shortest_us = in_transit.map(|flight| flight.travels_us).min();
-    shortest_us.map_or(speed, |travels_us| slow_motion_speed(speed, travels_us))
+    let shortest_us = in_transit.map(|flight| flight.transit_us).min();
+    shortest_us.map_or(speed, |transit_us| slow_motion_speed(speed, transit_us))
 }

@@ -98,7 +98,7 @@ impl Driver {
                     { self.picture(view, slots.picture, on) }
                     { side(view, overlay, slots.side, on) }
                 </div>
-                { time_bar(view, &self.canvases.chart, overlay, slots.time_bar, self.pace.shortfall(), on) }
+                { time_bar(view, &self.canvases.chart, overlay, slots.time_bar, self.pace.achieved_speed_ratio(), on) }
                 <Announcer text={announcement(view, status)} />
                 if view.display.meter {
                     { self.meter() }
@@ -125,7 +125,7 @@ impl Driver {
                     </Notice>
                 }
                 { source_notices }
-                if let Some(why) = &view.refused {
+                if let Some(why) = &view.rejection {
                     <Notice tone={Tone::Warn} title="Action failed" testid="refused"
                         onclose={self.on_message.reform(|()| ViewerMsg::Action(ViewAction::Dismiss))}>{ why }</Notice>
                 }
@@ -140,10 +140,10 @@ impl Driver {
             _ => Html::default(),
         };
         // The ring view draws a partition as a line, and the other views circle the separated nodes.
-        let is_partitioned = view.latest.parts > 1;
+        let is_partitioned = view.latest.partition_sides > 1;
         let is_ring = view_kind == ViewKind::Ring;
         let fault_symbols = PathSymbols {
-            parts: is_partitioned && !is_ring,
+            partition_circles: is_partitioned && !is_ring,
             border: is_partitioned && is_ring,
             ..view.latest.fault_symbols
         };
@@ -200,10 +200,10 @@ fn side(view: &Viewer, overlay: &Overlay, slots: SideSlots, on: &Callback<ViewAc
 fn selection(view: &Viewer) -> String {
     match &view.latest.detail {
         Some(detail) if Some(detail.node) == view.selection.node => {
-            let latest = match (view.latest.spread.since_us, detail.learned) {
+            let latest = match (view.latest.spread.since_us, detail.arrival) {
                 (None, _) => "",
                 (Some(_), Some(_)) => ", has the write",
-                (Some(_), None) if view.is_unrecorded(detail.node) || detail.inside.is_none() => "",
+                (Some(_), None) if view.is_unrecorded(detail.node) || detail.internals.is_none() => "",
                 (Some(_), None) => ", does not have the write",
             };
             let state = state_word(detail.state).to_ascii_lowercase();

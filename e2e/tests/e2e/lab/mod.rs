@@ -60,7 +60,8 @@ async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     rounds(&browser, 4).await;
     moment(&browser, 0.7).await;
     let then = text(&browser, "covered").await;
-    assert!(then.ends_with("of 50") && then != "50 of 50", "the write should still be propagating: {then}");
+    assert!(then.ends_with("of 50"), "the write should still be propagating: {then}");
+    assert!(then != "50 of 50", "the write should still be propagating: {then}");
     moment(&browser, 0.2).await;
     status(&browser, "No writes yet").await;
     moment(&browser, 0.7).await;

@@ -214,7 +214,8 @@ async fn dot_label_matches_the_node_that_it_selects() {
         .await;
         // The dot is where the line from the label to the centre crosses the ring.
         let [left, top, width, height] = ring(&browser).await;
-        let (right, down) = (x - width / 2.0, y - height / 2.0);
+        let right = x - width / 2.0;
+        let down = y - height / 2.0;
         let part = (width.min(height) / 2.0 - 49.0) / right.hypot(down);
         let dot = (left + width / 2.0 + right * part, top + height / 2.0 + down * part);
         drag(&browser, dot, dot).await;
@@ -243,7 +244,8 @@ async fn invalid_file_is_rejected_and_current_recording_is_kept() {
     browser.text(&by_testid("source-facts"), |text| text.contains("17 nodes")).await;
     drop_file(&browser, "holiday.png", "\u{89}PNG").await;
     let refusal = browser.text(&in_replay("not-opened"), |text| text.contains("holiday.png")).await;
-    assert!(refusal.contains("not a recording") && refusal.contains("/api/v1/trace"), "{refusal}");
+    assert!(refusal.contains("not a recording"), "{refusal}");
+    assert!(refusal.contains("/api/v1/trace"), "{refusal}");
     let trace = Trace::by_the_program("refused.jsonl");
     let whole = fs::read_to_string(&trace.0).expect("text");
     let damaged: Vec<&str> = (0..)

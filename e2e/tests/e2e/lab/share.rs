@@ -59,7 +59,8 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
     let downloads = Downloads::of(&browser, "share").await;
     run_with_acts(&browser).await;
     let link = link(&browser).await;
-    let (at, hash) = (clock(&browser).await, hash(&browser).await);
+    let at = clock(&browser).await;
+    let hash = hash(&browser).await;
     with_axe(&browser).await;
     check(&browser, "lab-share").await;
     check_wording(&browser).await;
@@ -83,11 +84,14 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
         |path: PathBuf| fs::read_to_string(path).expect("text").lines().skip(1).map(str::to_owned).collect();
     let here: Vec<String> = lines(downloads.file("recording.jsonl").await);
     let there: Vec<String> = lines(traced);
-    assert!(here.len() > 1_000 && here == there, "{} and {} lines", here.len(), there.len());
+    assert!(here.len() > 1_000, "{} and {} lines", here.len(), there.len());
+    assert!(here == there, "{} and {} lines", here.len(), there.len());
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
-    assert!(picture.starts_with(b"\x89PNG") && picture.len() > 5_000);
+    assert!(picture.starts_with(b"\x89PNG"));
+    assert!(picture.len() > 5_000);
     let curve = fs::read_to_string(downloads.file("curve.csv").await).expect("text");
-    assert!(curve.starts_with("time_s,informed,up,") && curve.lines().count() > 20);
+    assert!(curve.starts_with("time_s,informed,up,"));
+    assert!(curve.lines().count() > 20);
     let nodes = fs::read_to_string(downloads.file("nodes.csv").await).expect("text");
     assert_eq!(nodes.lines().count(), 41);
     browser.assert_quiet_console().await;
@@ -109,7 +113,7 @@ async fn shared_run_is_reproduced_from_link_file_and_command_line() {
 /// Returns the actions in a scenario file that the Lab saved.
 fn actions(scenario: &str) -> Vec<Value> {
     let lines =
-        scenario.lines().filter_map(|line| line.strip_prefix("  - ").filter(|it| it.starts_with('{')));
+        scenario.lines().filter_map(|line| line.strip_prefix("  - ").filter(|item| item.starts_with('{')));
     lines.map(|line| serde_json::from_str(line).expect("each action is a JSON object")).collect()
 }
 

@@ -12,7 +12,8 @@ async fn tap(browser: &Browser, node: u32) {
     let [left, top, width, height] = ring(browser).await;
     let radius = width.min(height) / 2.0 - 49.0;
     let angle = TAU * f64::from(node) / 50.0 - PI / 2.0;
-    let (x, y) = (left + width / 2.0 + radius * angle.cos(), top + height / 2.0 + radius * angle.sin());
+    let x = left + width / 2.0 + radius * angle.cos();
+    let y = top + height / 2.0 + radius * angle.sin();
     for (kind, points) in [("touchStart", json!([{ "x": x, "y": y }])), ("touchEnd", json!([]))] {
         browser.devtools("Input.dispatchTouchEvent", json!({ "type": kind, "touchPoints": points })).await;
     }

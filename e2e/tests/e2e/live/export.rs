@@ -37,7 +37,8 @@ async fn link_picture_tables_and_recording_are_exported() {
     }
     click(&browser, "save-traffic").await;
     let table = fs::read_to_string(downloads.file(".traffic.csv").await).expect("text");
-    assert!(table.starts_with("second,sent_messages,") && table.lines().count() > 1, "{table}");
+    assert!(table.starts_with("second,sent_messages,"), "{table}");
+    assert!(table.lines().count() > 1, "{table}");
     click(&browser, "save-recording").await;
     let recording = fs::read_to_string(downloads.file(".jsonl").await).expect("text");
     let mut lines = recording.lines();
@@ -57,7 +58,8 @@ async fn link_picture_tables_and_recording_are_exported() {
     click(&browser, "live-share").await;
     click(&browser, "save-picture").await;
     let picture = fs::read(downloads.file(".png").await).expect("failed to read the image");
-    assert!(picture.starts_with(b"\x89PNG") && picture.len() > 2_000, "{} bytes", picture.len());
+    assert!(picture.starts_with(b"\x89PNG"), "{} bytes", picture.len());
+    assert!(picture.len() > 2_000, "{} bytes", picture.len());
     browser.assert_quiet_console().await;
 }
 

@@ -23,7 +23,9 @@ async fn broken_cluster() -> (Cluster, Server) {
     let check = json!({ "command": ["sh", "-c", format!("echo 'index is corrupt {MARKUP}'; exit 2")] });
     let services = json!({ "services": [{ "name": "search", "port": 9200, "check": check }] });
     fs::write(&config, services.to_string()).expect("failed to write the configuration");
-    let (config, tag, seed) = (config.to_string_lossy(), format!("note={MARKUP}"), cluster.url(0));
+    let config = config.to_string_lossy();
+    let tag = format!("note={MARKUP}");
+    let seed = cluster.url(0);
     let arguments = ["--insecure", "--name", "n5", "--config", &config, "--tag", &tag, "--join", &seed];
     let fifth = Server::node(&free_address(), &[&arguments, &QUICK[1..]].concat()).await;
     fs::remove_dir_all(directory).expect("failed to remove the configuration");

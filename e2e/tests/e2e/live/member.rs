@@ -48,7 +48,8 @@ async fn tab_joins_writes_and_leaves() {
         assert_eq!(member["address"], Value::Null, "a tab cannot be dialled");
     }
     let printed = rumormill(&cluster, 1, &["members"]);
-    assert!(printed.lines().any(|line| line.contains(&name) && line.contains("alive")), "{printed}");
+    let is_listed = printed.lines().any(|line| line.contains(&name) && line.contains("alive"));
+    assert!(is_listed, "{printed}");
     browser.text("[data-testid=live-browser-connection]", |text| text.starts_with("connected to n")).await;
     wait_for_text(&browser, "live-browser-facts", &["4 of 4 members active"]).await;
 

@@ -137,8 +137,8 @@ async fn send_updates(
     // All connections share one clock, so that it does not restart when the page reconnects.
     let clock_us = || FIRST_SECOND * 1_000_000 + updates_sent.load(Ordering::Relaxed) * behaviour.step_us;
     let at_us = clock_us();
-    let (status, members) =
-        (Box::new(figures(&behaviour, 0)), vec![member("mock", true), member("other", false)]);
+    let status = Box::new(figures(&behaviour, 0));
+    let members = vec![member("mock", true), member("other", false)];
     let badge = (!behaviour.is_read_only).then(|| "tab.proof".to_owned());
     let snapshot = ServerMessage::Snapshot { at_us, status, members, entries: vec![entry(0)], badge };
     socket.send(text(&snapshot)).await?;

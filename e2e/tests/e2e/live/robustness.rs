@@ -284,7 +284,8 @@ async fn an_hour_of_a_live_view_does_not_grow() {
         println!("after {seconds} s: {figures:?}");
         taken.push(figures);
     }
-    let (first, last) = (&taken[0], &taken[taken.len() - 1]);
+    let first = &taken[0];
+    let last = &taken[taken.len() - 1];
     println!("an hour at {} times real speed: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
     // Allows two WebAssembly pages for differences in heap layout.
     assert!(last.wasm <= first.wasm + 2 * 65_536, "the dashboard's memory grew: {taken:?}");

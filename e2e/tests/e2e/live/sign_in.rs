@@ -77,8 +77,10 @@ async fn static_host_signs_in_by_token_and_by_link() {
     connect_to(&browser, &other.address.to_string()).await;
     wait_for_text(&browser, "live-sign-in", &[&other.address.to_string()]).await;
     let requests = other.requests();
-    assert!(requests.contains("GET /observe") && requests.contains("GET /api/v1/status"), "{requests}");
-    assert!(!has_credential(&requests) && !requests.contains("authorization"), "{requests}");
+    assert!(requests.contains("GET /observe"), "{requests}");
+    assert!(requests.contains("GET /api/v1/status"), "{requests}");
+    assert!(!has_credential(&requests), "{requests}");
+    assert!(!requests.contains("authorization"), "{requests}");
     connect_to(&browser, &node).await;
     wait_for_connected_node(&browser, "n1").await;
 
@@ -170,7 +172,8 @@ async fn role_and_scope_limit_what_a_session_sees_and_does() {
     for tab in ["overview", "nodes", "services", "keys", "events", "topology"] {
         open_tab(&browser, tab).await;
         let text = texts(&browser, &by_testid("live")).await.concat();
-        assert!(!text.contains("billing") && !text.contains("hidden"), "{tab}: {text}");
+        assert!(!text.contains("billing"), "{tab}: {text}");
+        assert!(!text.contains("hidden"), "{tab}: {text}");
     }
     submit_write(&browser, "register", "other/key", "x").await;
     wait_for_outcome(&browser, "rejected", "other/key").await;

@@ -88,9 +88,9 @@ pub struct Form {
     pub value: String,
     pub counter: String,
     /// The text of the "Other node" field, which names the second node of a two-node fault.
-    pub other: String,
+    pub other_node: String,
     /// The two-node fault that will be applied once the user names the second node.
-    pub between: Option<&'static Fault>,
+    pub pending_link_fault: Option<&'static Fault>,
     /// The number of example values that have been suggested to the user in the `value` input field so far.
     proposal_count: usize,
 }
@@ -105,8 +105,8 @@ impl Default for Form {
             key: "color".into(),
             value: PROPOSALS[0].into(),
             counter: "visits".into(),
-            other: "1".into(),
-            between: None,
+            other_node: "1".into(),
+            pending_link_fault: None,
             proposal_count: 0,
         }
     }

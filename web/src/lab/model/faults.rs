@@ -10,7 +10,7 @@ pub struct Fault {
     pub name: &'static str,
     pub label: &'static str,
     /// A one-sentence description of the fault, shown as its button's tooltip.
-    pub about: &'static str,
+    pub description: &'static str,
     /// The shortcut key. Faults that never apply to the same node state can share a key.
     pub key: &'static str,
     /// The button's icon. Faults with an icon are always visible in the inspector and the node table. The
@@ -213,7 +213,7 @@ const fn fault(
     about: &'static str,
     effect: Effect,
 ) -> Fault {
-    Fault { name, label, about, key, icon: None, applies: NodeState::is_up, effect }
+    Fault { name, label, description: about, key, icon: None, applies: NodeState::is_up, effect }
 }
 
 fn put(node: u32, value: &str) -> Operation {

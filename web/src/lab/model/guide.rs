@@ -14,7 +14,7 @@ pub(crate) fn guide(sim: &Simulation) -> Option<String> {
     if sim.settings.changed || sim.origin.preset != presets::all()[0].name {
         return None;
     }
-    let done: Vec<&Operation> = sim.viewer.done().collect();
+    let done: Vec<&Operation> = sim.viewer.applied_operations().collect();
     let is_led = |operation: &&Operation| {
         !is_fault(operation) || matches!(operation, Operation::Crash(_) | Operation::Cut(_))
     };
@@ -33,7 +33,7 @@ pub(crate) fn guide(sim: &Simulation) -> Option<String> {
             };
             format!("{} has a new write. {then}", sim.viewer.display_name(0))
         }
-        Operation::Write { .. } if spread.cut => {
+        Operation::Write { .. } if spread.is_partitioned => {
             "The write cannot cross the partition. Now heal the network.".to_owned()
         }
         Operation::Write { node, .. } if !is_complete => {

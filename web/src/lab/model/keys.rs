@@ -126,17 +126,17 @@ mod tests {
         let (mut sim, _) = Simulation::new();
         assert_eq!(any_action(&key("o"), &sim), Some(Action::PromptOther(faults::named("cut-one-way"))));
         sim.dispatch(Action::PromptOther(faults::named("cut-one-way")));
-        assert!(sim.form.between.is_none(), "no node is selected");
-        assert!(sim.viewer.refused.is_some(), "no node is selected");
+        assert!(sim.form.pending_link_fault.is_none(), "no node is selected");
+        assert!(sim.viewer.rejection.is_some(), "no node is selected");
         sim.dispatch(ViewAction::Select(Some(3)));
         assert_eq!(sim.dispatch(Action::PromptOther(faults::named("cut-one-way"))), []);
         sim.dispatch(Action::Other("n3".into()));
         assert_eq!(sim.dispatch(Action::OtherNamed), []);
-        assert!(sim.viewer.refused.is_some(), "the same node is rejected, and the prompt stays");
-        assert!(sim.form.between.is_some(), "the same node is rejected, and the prompt stays");
+        assert!(sim.viewer.rejection.is_some(), "the same node is rejected, and the prompt stays");
+        assert!(sim.form.pending_link_fault.is_some(), "the same node is rejected, and the prompt stays");
         sim.dispatch(Action::Other("n7".into()));
         assert_eq!(sim.dispatch(Action::OtherNamed).len(), 1);
-        assert_eq!(sim.form.between, None);
+        assert_eq!(sim.form.pending_link_fault, None);
         assert_eq!(sim.dispatch(Action::OtherNamed), [], "no fault is pending");
     }
 

@@ -5,14 +5,14 @@ use crate::lab::link::{Opened, Recipe};
 use crate::lab::model::presets;
 use crate::lab::model::state::{LinkNote, OWN, Simulation};
 use crate::lab::model::story_state::Move;
-use crate::protocol::{Command, Operation, SimCommand};
+use crate::protocol::{Command, Operation, SimCommand, TimedOperation};
 use crate::setup::Setup;
 use crate::viewer::model::pace::REAL_TIME;
 use crate::viewer::model::state::Source;
 
 impl Simulation {
     /// Returns the scripted operations, adjusted for a cluster of `nodes` nodes.
-    pub(crate) fn script_for(&self, nodes: u32) -> Vec<(u64, Operation)> {
+    pub(crate) fn script_for(&self, nodes: u32) -> Vec<TimedOperation> {
         if self.origin.script_is_exact {
             presets::possible_with(&self.origin.script, nodes)
         } else {
@@ -25,12 +25,12 @@ impl Simulation {
     pub fn recipe(&self) -> Recipe {
         let setup = self.settings.initial.clone();
         let preset = self.origin.preset.to_owned();
-        Recipe { setup, preset, model_of: self.origin.model_of.clone() }
+        Recipe { setup, preset, model_description: self.origin.model_description.clone() }
     }
 
     /// Starts the simulation encoded in a shared URL, and seeks to the simulated time at which it was shared.
     pub(crate) fn open_link(&mut self, opened: Opened) -> Vec<Command> {
-        let Opened { shared, lost } = opened;
+        let Opened { shared, damage_note: lost } = opened;
         self.link_note =
             Some(if lost.is_empty() { LinkNote::Opened(shared.acts.len()) } else { LinkNote::Partly(lost) });
         self.origin.preset = shared.recipe.known_preset();
@@ -38,7 +38,7 @@ impl Simulation {
         self.settings.changed =
             presets::find(self.origin.preset).is_some_and(|preset| preset.setup != shared.recipe.setup);
         self.settings.setup = shared.recipe.setup;
-        self.origin.model_of = shared.recipe.model_of;
+        self.origin.model_description = shared.recipe.model_description;
         self.origin.script = shared.acts;
         self.origin.script_is_exact = true;
         self.viewer.selection.node = None;
@@ -64,7 +64,7 @@ impl Simulation {
         self.settings.setup = preset.setup.clone();
         self.origin.script = preset.script.clone();
         self.settings.changed = false;
-        self.origin.model_of = None;
+        self.origin.model_description = None;
         self.origin.script_is_exact = false;
         self.viewer.selection.node = None;
         self.link_note = None;
@@ -78,7 +78,7 @@ impl Simulation {
         self.settings.setup = handoff.setup;
         self.origin.script = handoff.script;
         self.origin.own_name = handoff.name;
-        self.origin.model_of = handoff.model_of;
+        self.origin.model_description = handoff.model_description;
         self.settings.changed = false;
         self.origin.script_is_exact = false;
         // Enable slow motion, because messages between nearby machines are too fast to see.
@@ -103,7 +103,7 @@ impl Simulation {
             }
         };
         self.settings.errors.clear();
-        self.settings.history.note(&self.settings.setup);
+        self.settings.history.record(&self.settings.setup);
         if self.viewer.is_fresh() && !self.viewer.playback.playing {
             return self.start();
         }
@@ -136,10 +136,15 @@ impl Simulation {
         let source = Source::Simulation(Box::new(scenario.clone()));
         self.viewer.open(self.viewer.run + 1, source, view_kind);
         let script = self.script_for(scenario.nodes);
-        self.settings.history.begin(&self.settings.setup);
+        self.settings.history.start_run(&self.settings.setup);
         vec![
-            SimCommand::Start { run: self.viewer.run, scenario: Box::new(scenario), script, goes_back: true }
-                .into(),
+            SimCommand::Start {
+                run: self.viewer.run,
+                scenario: Box::new(scenario),
+                script,
+                is_seekable: true,
+            }
+            .into(),
         ]
     }
 

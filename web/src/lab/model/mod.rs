@@ -13,6 +13,6 @@ pub mod state;
 pub mod scenes;
 pub mod story;
 pub mod story_state;
-mod setup_history;
+pub(crate) mod setup_history;
 #[cfg(test)]
 mod viewer_tests;

@@ -16,7 +16,7 @@ impl Simulation {
     }
 
     pub(super) fn perform_all(&mut self, operations: Vec<Operation>) -> Vec<Command> {
-        self.viewer.refused = None;
+        self.viewer.rejection = None;
         self.viewer.playback.seeking_link = false;
         self.link_note = None;
         vec![SimCommand::Do { operations }.into()]
@@ -33,7 +33,7 @@ impl Simulation {
             (QuickAction::Cut, _) => self.cut_halves(),
             (QuickAction::Heal, _) => self.perform(Operation::Heal),
             (_, None) => {
-                self.viewer.refused =
+                self.viewer.rejection =
                     Some("No node is running. Restart a node, or start a new run.".to_owned());
                 Vec::new()
             }
@@ -56,7 +56,7 @@ impl Simulation {
             // Slow playback down for a broadcast, which is too fast to see. Use at least real time for
             // everything else, because failure detection and recovery from a partition take seconds.
             let is_quick = matches!(self.viewer.strategy(), Some(Strategy::Tree | Strategy::Hybrid))
-                && !self.viewer.latest.spread.cut;
+                && !self.viewer.latest.spread.is_partitioned;
             self.viewer.playback.speed = match quick_action {
                 QuickAction::Write if is_quick => self.viewer.playback.speed.min(SLOW),
                 _ => self.viewer.playback.speed.max(REAL_TIME),
@@ -86,7 +86,7 @@ impl Simulation {
     }
 
     fn prompt_selection(&mut self) -> Vec<Command> {
-        self.viewer.refused =
+        self.viewer.rejection =
             Some("Select a node first: click it, or use the arrow keys in the diagram.".to_owned());
         Vec::new()
     }
@@ -99,11 +99,11 @@ impl Simulation {
             return self.prompt_selection();
         }
         if is_up {
-            self.form.between = Some(what);
+            self.form.pending_link_fault = Some(what);
             self.viewer.display.side = Side::Chosen;
-            self.viewer.refused = None;
+            self.viewer.rejection = None;
         } else {
-            self.viewer.refused = Some("The selected node is not running. Restart it first.".to_owned());
+            self.viewer.rejection = Some("The selected node is not running. Restart it first.".to_owned());
         }
         Vec::new()
     }
@@ -112,15 +112,15 @@ impl Simulation {
     /// inspector's "Other node" field.
     pub(crate) fn inject_fault(&mut self, fault: &Fault, node: Option<u32>) -> Vec<Command> {
         let Some(node) = node.or(self.viewer.selection.node) else { return self.prompt_selection() };
-        match (fault.effect, self.find_node(self.form.other.trim()).filter(|other| *other != node)) {
+        match (fault.effect, self.find_node(self.form.other_node.trim()).filter(|other| *other != node)) {
             (Effect::Node(operations), _) => self.perform_all(operations(node)),
             (Effect::Link(operations), Some(other)) => {
-                self.form.between = None;
+                self.form.pending_link_fault = None;
                 self.perform_all(operations(node, other))
             }
             (Effect::Link(_), None) => {
                 let last = self.viewer.display_name(self.viewer.nodes().saturating_sub(1));
-                self.viewer.refused = Some(format!(
+                self.viewer.rejection = Some(format!(
                     "Enter a node from {} to {last}, other than the selected one.",
                     self.viewer.display_name(0)
                 ));
@@ -150,11 +150,11 @@ impl Simulation {
         let involves_node = |flight: &&Flight| {
             !flight.lost && (u32::from(flight.from) == node || u32::from(flight.to) == node)
         };
-        let arrives_us = |flight: &&Flight| flight.sent_us + u64::from(flight.travels_us);
+        let arrives_us = |flight: &&Flight| flight.sent_us + u64::from(flight.transit_us);
         match frame.flights.iter().filter(involves_node).min_by_key(arrives_us) {
             Some(flight) => self.perform(Operation::Drop(flight.id)),
             None => {
-                self.viewer.refused = Some("No message to or from this node is in flight.".to_owned());
+                self.viewer.rejection = Some("No message to or from this node is in flight.".to_owned());
                 Vec::new()
             }
         }

@@ -2,8 +2,8 @@
 //! timed operations and a description.
 
 use crate::draw::views::ViewKind;
-use crate::protocol::Operation;
 use crate::protocol::operation::even_zones;
+use crate::protocol::{Operation, TimedOperation};
 use crate::setup::{Field, LimiterKind, Setup, Variation};
 use crate::viewer::model::pace::{REAL_TIME, SLOW, SPEED_DEFAULT};
 use rumormill_core::{Mode, Strategy};
@@ -22,7 +22,7 @@ pub struct Preset {
     pub setup: Setup,
     /// The operations that the preset applies to the cluster, each with its time in microseconds from the
     /// start.
-    pub script: Vec<(u64, Operation)>,
+    pub script: Vec<TimedOperation>,
 }
 
 /// Returns all presets. The first is the default.
@@ -55,8 +55,8 @@ pub fn find(name: &str) -> Option<&'static Preset> {
 
 /// Adapts scripted operations to a cluster of `nodes` nodes. Partitions and zones are resized, and operations
 /// on nodes that do not exist are dropped.
-pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
-    let fits = |(at_us, operation): &(u64, Operation)| {
+pub fn script_for(script: &[TimedOperation], nodes: u32) -> Vec<TimedOperation> {
+    let fits = |TimedOperation { at_us, operation }: &TimedOperation| {
         let operation = match operation {
             Operation::Cut(_) if nodes < 2 => return None,
             // A scripted partition always splits the cluster in half.
@@ -65,14 +65,14 @@ pub fn script_for(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operatio
             operation if node_of(operation).is_some_and(|node| node >= nodes) => return None,
             operation => operation.clone(),
         };
-        Some((*at_us, operation))
+        Some(TimedOperation::new(*at_us, operation))
     };
     script.iter().filter_map(fits).collect()
 }
 
 /// Returns the operations in `script` that refer only to nodes that exist in a cluster of `nodes` nodes.
-pub fn possible_with(script: &[(u64, Operation)], nodes: u32) -> Vec<(u64, Operation)> {
-    let is_possible = |(_, operation): &&(u64, Operation)| match operation {
+pub fn possible_with(script: &[TimedOperation], nodes: u32) -> Vec<TimedOperation> {
+    let is_possible = |TimedOperation { operation, .. }: &&TimedOperation| match operation {
         Operation::Cut(cut) => cut.iter().all(|node| *node < nodes),
         operation => node_of(operation).is_none_or(|node| node < nodes),
     };
@@ -116,8 +116,8 @@ fn preset(name: &'static str, title: &'static str, text: &'static str) -> Preset
     Preset { name, title, text, view_kind: None, speed: SPEED_DEFAULT, setup, script }
 }
 
-fn write(at_ms: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
-    (at_ms * 1_000, Operation::Write { node, key: key.into(), value: value.into() })
+fn write(at_ms: u64, node: u32, key: &str, value: &str) -> TimedOperation {
+    TimedOperation::new(at_ms * 1_000, Operation::Write { node, key: key.into(), value: value.into() })
 }
 
 fn setup(strategy: Strategy, nodes: &str) -> Setup {
@@ -167,12 +167,12 @@ fn partition() -> Preset {
         speed: REAL_TIME,
         setup: setup(Strategy::Hybrid, "40"),
         script: vec![
-            (1_500_000, Operation::Cut(side)),
+            TimedOperation::new(1_500_000, Operation::Cut(side)),
             write(2_000, 3, "color", "red"),
-            (2_200_000, Operation::Increment { node: 3, key: "visits".into(), by: 1 }),
+            TimedOperation::new(2_200_000, Operation::Increment { node: 3, key: "visits".into(), by: 1 }),
             write(2_500, 30, "color", "blue"),
-            (2_700_000, Operation::Increment { node: 30, key: "visits".into(), by: 1 }),
-            (9_000_000, Operation::Heal),
+            TimedOperation::new(2_700_000, Operation::Increment { node: 30, key: "visits".into(), by: 1 }),
+            TimedOperation::new(9_000_000, Operation::Heal),
         ],
         ..preset(
             "partition",
@@ -214,8 +214,8 @@ fn tokens() -> Preset {
     }
 }
 
-fn put(at_us: u64, node: u32, key: &str, value: &str) -> (u64, Operation) {
-    (at_us, Operation::Put { node, key: key.into(), value: value.into() })
+fn put(at_us: u64, node: u32, key: &str, value: &str) -> TimedOperation {
+    TimedOperation::new(at_us, Operation::Put { node, key: key.into(), value: value.into() })
 }
 
 fn conflict() -> Preset {
@@ -238,8 +238,8 @@ fn conflict() -> Preset {
 }
 
 fn flapping() -> Preset {
-    let crashes = [2, 10, 18].map(|at_s| (at_s * 1_000_000, Operation::Crash(7)));
-    let restarts = [5, 13, 21].map(|at_s| (at_s * 1_000_000, Operation::Restart(7)));
+    let crashes = [2, 10, 18].map(|at_s| TimedOperation::new(at_s * 1_000_000, Operation::Crash(7)));
+    let restarts = [5, 13, 21].map(|at_s| TimedOperation::new(at_s * 1_000_000, Operation::Restart(7)));
     Preset {
         setup: setup(Strategy::Hybrid, "20"),
         script: crashes.into_iter().chain(restarts).collect(),
@@ -258,7 +258,10 @@ fn flapping() -> Preset {
 fn suspicion() -> Preset {
     Preset {
         setup: setup(Strategy::Hybrid, "20"),
-        script: vec![(2_000_000, Operation::Pause(12)), (8_000_000, Operation::Resume(12))],
+        script: vec![
+            TimedOperation::new(2_000_000, Operation::Pause(12)),
+            TimedOperation::new(8_000_000, Operation::Resume(12)),
+        ],
         view_kind: Some(ViewKind::Matrix),
         speed: REAL_TIME,
         ..preset(
@@ -275,7 +278,7 @@ fn slow() -> Preset {
     Preset {
         setup: steady(Strategy::Tree, "31"),
         script: vec![
-            (100_000, Operation::Slow { node: 1, delay_us: 800_000 }),
+            TimedOperation::new(100_000, Operation::Slow { node: 1, delay_us: 800_000 }),
             write(2_000, 0, "color", "green"),
         ],
         view_kind: Some(ViewKind::Tree),
@@ -291,9 +294,10 @@ fn slow() -> Preset {
 
 fn nat() -> Preset {
     let sites = 2..12;
-    let mut script: Vec<_> = sites.clone().map(|node| (100_000, Operation::Nat(node))).collect();
+    let mut script: Vec<_> =
+        sites.clone().map(|node| TimedOperation::new(100_000, Operation::Nat(node))).collect();
     script.push(write(1_000, 5, "color", "red"));
-    script.extend(sites.map(|node| (8_000_000, Operation::OutboundOnly(node))));
+    script.extend(sites.map(|node| TimedOperation::new(8_000_000, Operation::OutboundOnly(node))));
     script.push(write(12_000, 5, "color", "green"));
     Preset {
         setup: steady(Strategy::Hybrid, "12"),
@@ -313,7 +317,7 @@ fn nat() -> Preset {
 fn ocean() -> Preset {
     Preset {
         setup: steady(Strategy::Hybrid, "24"),
-        script: vec![(250_000, even_zones(2, 24)), write(2_000, 0, "color", "green")],
+        script: vec![TimedOperation::new(250_000, even_zones(2, 24)), write(2_000, 0, "color", "green")],
         view_kind: Some(ViewKind::Zones),
         speed: -0.4,
         ..preset(
@@ -327,8 +331,8 @@ fn ocean() -> Preset {
 }
 
 fn mass_restart() -> Preset {
-    let crashes = (10..40).map(|node| (3_000_000, Operation::Crash(node)));
-    let restarts = (10..40).map(|node| (4_000_000, Operation::Restart(node)));
+    let crashes = (10..40).map(|node| TimedOperation::new(3_000_000, Operation::Crash(node)));
+    let restarts = (10..40).map(|node| TimedOperation::new(4_000_000, Operation::Restart(node)));
     Preset {
         setup: setup(Strategy::Hybrid, "40"),
         script: [write(500, 0, "color", "green")].into_iter().chain(crashes).chain(restarts).collect(),
@@ -371,7 +375,7 @@ mod tests {
         let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
         let options = ReportOptions { text: true, ..ReportOptions::default() };
         worker.execute(Request::new(
-            SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+            SimCommand::Start { run: 1, scenario, script: preset.script, is_seekable: false },
             options.clone(),
         ));
         let to_us = seconds * 1_000_000;
@@ -390,9 +394,9 @@ mod tests {
             assert_eq!(find(preset.name), Some(preset));
             let acts = preset.script.len();
             let frame = played(preset.clone(), 3);
-            assert!(frame.refused.is_none(), "{}", preset.name);
-            assert!(!frame.done.is_empty(), "{}", preset.name);
-            assert!(frame.done.len() <= acts);
+            assert!(frame.rejection.is_none(), "{}", preset.name);
+            assert!(!frame.applied_operations.is_empty(), "{}", preset.name);
+            assert!(frame.applied_operations.len() <= acts);
         }
     }
 
@@ -407,7 +411,7 @@ mod tests {
             let mut worker = SimWorker::new(|| 0.0);
             let scenario = Box::new(preset.setup.scenario().expect("presets are valid"));
             worker.execute(Request::new(
-                SimCommand::Start { run: 1, scenario, script: preset.script, goes_back: false },
+                SimCommand::Start { run: 1, scenario, script: preset.script, is_seekable: false },
                 ReportOptions::default(),
             ));
             Self { worker, now_us: 0 }
@@ -439,16 +443,20 @@ mod tests {
             flights.iter().filter(|flight| flight.payload && (flight.from < 12) != (flight.to < 12)).count(),
             1
         );
-        let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.learned);
+        let learned = |run: &mut Watched| text(&run.at(4_000, 5)).node.as_ref().and_then(|node| node.arrival);
         assert_eq!(learned(&mut run), Some(Arrival { at_us: 2_100_000, hops: 1 }));
         let mut moved = ocean();
-        moved.script.push((1_900_000, Operation::Move { node: 5, away_us: 300_000, degrees: 0 }));
+        moved
+            .script
+            .push(TimedOperation::new(1_900_000, Operation::Move { node: 5, away_us: 300_000, degrees: 0 }));
         assert_eq!(learned(&mut Watched::new(moved)), Some(Arrival { at_us: 2_400_000, hops: 1 }));
     }
 
     /// Returns the number of nodes whose member list shows node `of` with `status`.
     fn believing(frame: &Frame, of: u32, status: Status) -> usize {
-        let ViewData::Beliefs(matrix) = &text(frame).shown else { panic!("expected the membership matrix") };
+        let ViewData::Beliefs(matrix) = &text(frame).view_data else {
+            panic!("expected the membership matrix")
+        };
         let column = matrix.cells.chunks(matrix.columns as usize).map(|row| row[of as usize]);
         column.filter(|known| *known == MatrixCell::Status(status)).count()
     }
@@ -459,7 +467,7 @@ mod tests {
 
     fn value(frame: &Frame) -> String {
         let detail = text(frame).node.as_ref().expect("the data was requested");
-        detail.inside.as_ref().expect("the node is running").entries[0].value.clone()
+        detail.internals.as_ref().expect("the node is running").entries[0].value.clone()
     }
 
     #[test]
@@ -484,12 +492,12 @@ mod tests {
         assert_eq!((one.as_str(), other.as_str()), ("\"red\"", "\"blue\""));
         let healed = run.at(25_000, 3);
         assert!(healed.spread.converged);
-        assert!(!healed.spread.cut);
+        assert!(!healed.spread.is_partitioned);
         let entries = &text(&healed)
             .node
             .as_ref()
             .expect("the data was requested")
-            .inside
+            .internals
             .as_ref()
             .expect("the node is running")
             .entries;
@@ -550,8 +558,11 @@ mod tests {
         assert!(down == 0, "{suspected} suspected it, {down} marked it down");
         let end = run.at(12_000, 12);
         assert_eq!(believing(&end, 12, Status::Alive), 20);
-        let inside =
-            text(&end).node.as_ref().and_then(|detail| detail.inside.clone()).expect("the node is running");
+        let inside = text(&end)
+            .node
+            .as_ref()
+            .and_then(|detail| detail.internals.clone())
+            .expect("the node is running");
         let own = inside
             .members
             .iter()

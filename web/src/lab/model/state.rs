@@ -5,7 +5,7 @@ use super::action::{Action, Form};
 use super::presets;
 use super::setup_history::History;
 use super::story_state::{Move, Story};
-use crate::protocol::{Command, Frame, Operation, SimCommand};
+use crate::protocol::{Command, Frame, Operation, SimCommand, TimedOperation};
 use crate::setup::{Errors, Field, Setup};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::apply_frame::FrameSink;
@@ -68,8 +68,8 @@ pub struct Origin {
     /// The name shown in the preset selector if the simulation does not come from a preset.
     pub own_name: String,
     /// A description of the real cluster that this simulation models, if any.
-    pub model_of: Option<String>,
-    pub script: Vec<(u64, Operation)>,
+    pub model_description: Option<String>,
+    pub script: Vec<TimedOperation>,
     /// Whether the operations in `script` must be replayed unchanged, as for a simulation from a shared URL,
     /// instead of being adapted to the cluster size.
     pub script_is_exact: bool,
@@ -111,11 +111,11 @@ impl Simulation {
             Action::Branch(branch) => {
                 self.viewer.playback.pause();
                 // After switching to another history, the worker may need more than one command to reach the
-                // current time in it. Set `goal_us`, so that the UI keeps sending commands until the worker
+                // current time in it. Set `target_us`, so that the UI keeps sending commands until the worker
                 // gets there.
                 let end_us =
                     self.viewer.latest.branches.get(branch as usize).map_or(0, |branch| branch.end_us);
-                self.viewer.playback.goal_us = Some(self.viewer.latest.now_us.min(end_us));
+                self.viewer.playback.target_us = Some(self.viewer.latest.now_us.min(end_us));
                 return vec![SimCommand::Switch { branch }.into()];
             }
             Action::Do(operation) => return self.perform(operation),
@@ -132,9 +132,13 @@ impl Simulation {
                 return self.at_selected(|node| Operation::Delete { node, key: key.clone() });
             }
             Action::PromptOther(what) => return self.prompt_other(what),
-            Action::Other(other) => self.form.other = other,
+            Action::Other(other) => self.form.other_node = other,
             Action::OtherNamed => {
-                return self.form.between.map(|fault| self.inject_fault(fault, None)).unwrap_or_default();
+                return self
+                    .form
+                    .pending_link_fault
+                    .map(|fault| self.inject_fault(fault, None))
+                    .unwrap_or_default();
             }
             // The `Lab` component handles this action, because it has the list of in-flight messages.
             Action::DropNext => {}
@@ -155,7 +159,7 @@ impl Simulation {
         // may contain an edit that the worker has not applied yet.
         let was_in_past = self.viewer.latest.now_us < self.viewer.latest.end_us;
         let has_jumped =
-            frame.course.is_some() || frame.turned_us.is_some() || self.viewer.playback.seeking_link;
+            frame.branch_update.is_some() || frame.restored_us.is_some() || self.viewer.playback.seeking_link;
         let needs_render = self.viewer.apply_frame(frame);
         if was_in_past || has_jumped {
             self.sync_settings();
@@ -210,7 +214,7 @@ impl Simulation {
         self.viewer.playback.playing = true;
         self.viewer.playback.slow_motion = true;
         self.viewer.playback.speed = REAL_TIME;
-        self.viewer.playback.stops_us = self.viewer.playback.seek_us.take();
+        self.viewer.playback.pause_at_us = self.viewer.playback.seek_us.take();
     }
 }
 

@@ -7,7 +7,7 @@ use crate::lab::model::faults;
 use crate::lab::model::guide::guide;
 use crate::protocol::event_text::{Filter, Topic};
 use crate::protocol::paths::PathSymbols;
-use crate::protocol::{Flight, Frame, Mark, NodeState, PlaybackCommand, Report, Request};
+use crate::protocol::{Flight, Frame, Mark, NodeState, PlaybackCommand, Report, Request, TimedOperation};
 use crate::setup::{Edit, LimiterKind};
 use crate::viewer::model::log::LINES_MAX;
 use crate::viewer::model::status::ClusterStatus;
@@ -74,7 +74,7 @@ impl Pair {
 fn run_is_starting_until_first_frame() {
     let (mut sim, _) = Simulation::new();
     assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Starting);
-    sim.viewer.refused = Some("rejected".to_owned());
+    sim.viewer.rejection = Some("rejected".to_owned());
     assert_eq!(sim.viewer.cluster_status(), ClusterStatus::Nothing);
     let mut pair = Pair::new();
     pair.play(3);
@@ -97,7 +97,10 @@ fn figures_are_independent_of_seek_direction() {
         pair.play(1);
         then.push((pair.sim.viewer.latest.now_us, pair.sim.viewer.write_cost()));
     }
-    assert!(then.iter().filter(|(_, sent)| sent.is_some_and(|sent| !sent.is_whole)).count() >= 2, "{then:?}");
+    assert!(
+        then.iter().filter(|(_, sent)| sent.is_some_and(|sent| !sent.is_complete)).count() >= 2,
+        "{then:?}"
+    );
     for (us, sent) in then.into_iter().rev() {
         pair.dispatch(ViewAction::Seek(us));
         assert_eq!((pair.sim.viewer.latest.now_us, pair.sim.viewer.write_cost()), (us, sent));
@@ -170,8 +173,15 @@ fn running_cluster_applies_runtime_settings() {
     let run = pair.sim.viewer.run;
     pair.dispatch(Action::Edit(Edit::Strategy(Strategy::Random)));
     pair.dispatch(Action::Edit(Edit::Type(Field::Loss, "30".into())));
-    let operations: Vec<_> =
-        pair.sim.viewer.latest.series.operations().iter().map(|(_, operation)| operation.clone()).collect();
+    let operations: Vec<_> = pair
+        .sim
+        .viewer
+        .latest
+        .series
+        .operations()
+        .iter()
+        .map(|TimedOperation { operation, .. }| operation.clone())
+        .collect();
     assert!(
         matches!(operations[1], Operation::Tune(tuning) if tuning.strategy == Strategy::Random),
         "{operations:?}"
@@ -199,7 +209,7 @@ fn every_preset_loads_and_can_be_resized() {
         for nodes in ["1", "2", "9"] {
             pair.dispatch(Action::Edit(Edit::Type(Field::Nodes, nodes.into())));
             pair.play(3);
-            assert_eq!(pair.sim.viewer.refused, None, "{} with {nodes}", preset.name);
+            assert_eq!(pair.sim.viewer.rejection, None, "{} with {nodes}", preset.name);
             pair.dispatch(Action::NewRun);
         }
     }
@@ -209,7 +219,7 @@ fn every_preset_loads_and_can_be_resized() {
 fn node_actions_require_a_selection() {
     let mut pair = Pair::new();
     pair.dispatch(Action::Write);
-    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("Select a node")));
+    assert!(pair.sim.viewer.rejection.as_ref().is_some_and(|why| why.contains("Select a node")));
     pair.dispatch(ViewAction::SelectBy(1));
     pair.dispatch(ViewAction::SelectBy(-1));
     assert_eq!(pair.sim.viewer.selection.node, Some(49), "the selection wraps around");
@@ -222,7 +232,7 @@ fn node_actions_require_a_selection() {
         .latest
         .detail
         .as_ref()
-        .and_then(|detail| detail.inside.as_ref())
+        .and_then(|detail| detail.internals.as_ref())
         .expect("the node is running")
         .entries;
     let entries: Vec<_> = entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str())).collect();
@@ -230,7 +240,7 @@ fn node_actions_require_a_selection() {
     pair.fault("k");
     assert_eq!(pair.sim.viewer.latest.detail.as_ref().map(|detail| detail.state), Some(NodeState::Down));
     pair.dispatch(Action::Write);
-    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("not running")));
+    assert!(pair.sim.viewer.rejection.as_ref().is_some_and(|why| why.contains("not running")));
     pair.fault("k");
     assert!(pair.sim.viewer.latest.detail.as_ref().is_some_and(|detail| detail.state.is_up()));
 }
@@ -248,7 +258,7 @@ fn custom_value_stays_in_form() {
         .latest
         .detail
         .as_ref()
-        .and_then(|detail| detail.inside.clone())
+        .and_then(|detail| detail.internals.clone())
         .expect("the node is running");
     assert_eq!(inside.entries[0].value, "{\"a\":[1]}", "a JSON value is parsed");
 }
@@ -258,14 +268,14 @@ fn partition_and_heal_update_status() {
     let mut pair = Pair::new();
     pair.dispatch(Action::CutHalves);
     assert_eq!(
-        (pair.sim.viewer.cluster_status(), pair.sim.viewer.latest.parts),
+        (pair.sim.viewer.cluster_status(), pair.sim.viewer.latest.partition_sides),
         (ClusterStatus::Partitioned, 2)
     );
     pair.dispatch(ViewAction::Select(Some(0)));
     pair.fault("p");
-    assert_eq!(pair.sim.viewer.latest.parts, 3);
+    assert_eq!(pair.sim.viewer.latest.partition_sides, 3);
     pair.dispatch(Action::Do(Operation::Heal));
-    assert_eq!(pair.sim.viewer.latest.parts, 1);
+    assert_eq!(pair.sim.viewer.latest.partition_sides, 1);
     assert!(!pair.sim.viewer.latest.spread.has_cuts());
 }
 
@@ -275,11 +285,11 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
     pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Other("7".into()));
     pair.fault("o");
-    let words = |sim: &Simulation| sim.viewer.cluster_status().words(&sim.viewer.latest.spread);
+    let words = |sim: &Simulation| sim.viewer.cluster_status().label(&sim.viewer.latest.spread);
     assert_eq!(words(&pair.sim), "No writes yet, 1 path blocked");
-    assert_eq!((pair.sim.viewer.latest.parts, pair.sim.viewer.latest.spread.has_cuts()), (1, true));
+    assert_eq!((pair.sim.viewer.latest.partition_sides, pair.sim.viewer.latest.spread.has_cuts()), (1, true));
     assert_eq!(pair.sim.viewer.latest.fault_symbols, PathSymbols { cut: true, ..PathSymbols::default() });
-    let trouble = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").trouble.facts();
+    let trouble = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").faults.facts();
     assert_eq!(trouble(&pair.sim), [("Blocked paths", "to n07".to_owned())]);
     pair.fault("l");
     assert_eq!(trouble(&pair.sim)[1], ("Slow paths", "to and from n07".to_owned()));
@@ -299,7 +309,7 @@ fn one_way_cut_is_reported_and_healed_without_partition() {
 fn nat_preset_delays_a_write_until_the_nodes_are_outbound_only() {
     let mut pair = Pair::new();
     pair.dispatch(Action::Preset("nat".into()));
-    let status = |sim: &Simulation| sim.viewer.cluster_status().words(&sim.viewer.latest.spread);
+    let status = |sim: &Simulation| sim.viewer.cluster_status().label(&sim.viewer.latest.spread);
     pair.play_to(2_000_000);
     assert!(!status(&pair.sim).contains("12 of 12"), "{}", status(&pair.sim));
     pair.play_to(12_050_000);
@@ -312,7 +322,7 @@ fn nat_preset_delays_a_write_until_the_nodes_are_outbound_only() {
 fn inspector_shows_nat_and_outbound_only_mode() {
     let mut pair = Pair::new();
     pair.dispatch(ViewAction::Select(Some(3)));
-    let faults = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").trouble.facts();
+    let faults = |sim: &Simulation| sim.viewer.latest.detail.as_ref().expect("selected").faults.facts();
     pair.fault("n");
     assert_eq!(faults(&pair.sim), [("Network", "behind NAT".to_owned())]);
     pair.fault("N");
@@ -339,7 +349,7 @@ fn url_preserves_view_state() {
     );
     pair.dispatch(ViewAction::ViewQuery(view_query.clone()));
     assert_eq!(pair.sim.viewer.view_query(), view_query);
-    assert_eq!((view_query.write, view_query.beliefs, view_query.selected), (Some(1), true, Some(3)));
+    assert_eq!((view_query.write, view_query.member_statuses, view_query.selected), (Some(1), true, Some(3)));
     pair.dispatch(ViewAction::ViewQuery(ViewQuery { write: Some(9), ..view_query }));
     assert_eq!(pair.sim.viewer.selection.write, None, "there is no such write");
 }
@@ -350,11 +360,11 @@ fn round_step_advances_one_interval() {
     pair.dispatch(ViewAction::PlayPause);
     pair.dispatch(ViewAction::StepRound);
     assert_eq!(
-        (pair.sim.viewer.playback.playing, pair.sim.viewer.playback.goal_us),
+        (pair.sim.viewer.playback.playing, pair.sim.viewer.playback.target_us),
         (false, Some(1_000_000))
     );
     pair.play(1);
-    assert_eq!(pair.sim.viewer.playback.goal_us, None);
+    assert_eq!(pair.sim.viewer.playback.target_us, None);
     pair.dispatch(ViewAction::StepEvent);
     assert!(pair.sim.viewer.latest.now_us > 1_000_000);
 }
@@ -380,7 +390,7 @@ fn frames_of_an_earlier_run_are_ignored() {
 fn log_size_is_bounded() {
     let mut pair = Pair::new();
     (0..30).for_each(|_| pair.play(1));
-    pair.sim.viewer.display.filter = Filter::showing(&Topic::ALL);
+    pair.sim.viewer.display.filter = Filter::with_topics(&Topic::ALL);
     assert!((LINES_MAX..=2 * LINES_MAX).contains(&pair.sim.viewer.shown_lines(usize::MAX).len()));
     let shown = pair.sim.viewer.shown_lines(300);
     let numbers: Vec<u64> = shown.iter().map(|line| line.number).collect();
@@ -414,7 +424,7 @@ fn seeking_back_keeps_later_history() {
     let samples = pair.sim.viewer.latest.series.samples().len();
     pair.dispatch(ViewAction::Seek(2_000_000));
     assert_eq!(
-        (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.end_us, pair.sim.viewer.playback.goal_us),
+        (pair.sim.viewer.latest.now_us, pair.sim.viewer.latest.end_us, pair.sim.viewer.playback.target_us),
         (2_000_000, 6_000_000, None)
     );
     let expected: Vec<_> =
@@ -443,7 +453,10 @@ fn fork_is_named_and_keeps_original_branch() {
         (pair.sim.viewer.latest.branch, pair.sim.viewer.latest.branches[1].name.as_str()),
         (1, "crash n12")
     );
-    assert_eq!(pair.sim.viewer.latest.series.operations().last(), Some(&(3_000_000, Operation::Crash(12))));
+    assert_eq!(
+        pair.sim.viewer.latest.series.operations().last(),
+        Some(&TimedOperation::new(3_000_000, Operation::Crash(12)))
+    );
     assert!(pair.sim.viewer.latest.series.samples().iter().all(|sample| sample.at_us <= 3_000_000));
     pair.play(1);
     assert_eq!(pair.sim.viewer.latest.spread.up, 49);
@@ -464,7 +477,7 @@ fn link_faults_require_second_node() {
     pair.dispatch(ViewAction::Select(Some(3)));
     pair.dispatch(Action::Other("3".into()));
     pair.fault("o");
-    assert!(pair.sim.viewer.refused.as_ref().is_some_and(|why| why.contains("n00 to n49")));
+    assert!(pair.sim.viewer.rejection.as_ref().is_some_and(|why| why.contains("n00 to n49")));
     pair.dispatch(Action::Other("n07".into()));
     for what in ["v", "l", "L", "o"] {
         pair.fault(what);
@@ -472,7 +485,7 @@ fn link_faults_require_second_node() {
     pair.fault("a");
     pair.dispatch(Action::Do(Operation::Pause(5)));
     assert_eq!(
-        (pair.sim.viewer.refused.clone(), pair.sim.viewer.latest.series.operations().len()),
+        (pair.sim.viewer.rejection.clone(), pair.sim.viewer.latest.series.operations().len()),
         (None, 8)
     );
     pair.play(20);
@@ -482,7 +495,7 @@ fn link_faults_require_second_node() {
         .latest
         .detail
         .as_ref()
-        .and_then(|detail| detail.inside.as_ref())
+        .and_then(|detail| detail.internals.as_ref())
         .map(|inside| &inside.entries);
     assert!(
         entries.is_some_and(|entries| entries.iter().any(|entry| entry.value.contains(" or "))),
@@ -520,7 +533,7 @@ fn next_message_of_node_can_be_dropped() {
             .series
             .operations()
             .iter()
-            .any(|(_, operation)| matches!(operation, Operation::Drop(_)))
+            .any(|TimedOperation { operation, .. }| matches!(operation, Operation::Drop(_)))
     );
 }
 
@@ -594,7 +607,7 @@ fn branch_switch_completes_on_slow_machine() {
     tick_ms.set(100.0);
     pair.dispatch(Action::Branch(0));
     assert!(pair.sim.viewer.latest.now_us < 4_000_000, "one tick is not enough");
-    while let Some(to_us) = pair.sim.viewer.playback.goal_us {
+    while let Some(to_us) = pair.sim.viewer.playback.target_us {
         pair.execute(vec![PlaybackCommand::Advance { to_us }.into()]);
     }
     assert_eq!((pair.sim.viewer.latest.branch, pair.sim.viewer.latest.now_us), (0, 4_000_000));
@@ -631,17 +644,20 @@ fn link_reproduces_run_with_setting_changes() {
     let figures = |sim: &Simulation| {
         (
             sim.viewer.latest.spread,
-            sim.viewer.latest.parts,
+            sim.viewer.latest.partition_sides,
             sim.viewer.latest.totals,
             sim.origin.preset,
             sim.recipe(),
         )
     };
     assert_eq!(figures(&other.sim), figures(&pair.sim));
-    assert_eq!(other.sim.viewer.latest.parts, 3, "the partition is restored exactly, not as halves");
+    assert_eq!(
+        other.sim.viewer.latest.partition_sides, 3,
+        "the partition is restored exactly, not as halves"
+    );
     other.dispatch(Action::NewRun);
     other.play(3);
-    assert_eq!(other.sim.viewer.latest.parts, 3, "a new run keeps the exact partition");
+    assert_eq!(other.sim.viewer.latest.partition_sides, 3, "a new run keeps the exact partition");
 }
 
 #[test]
@@ -658,7 +674,7 @@ fn linked_run_shows_settings_at_link_time() {
     other.dispatch(Action::OpenLink(Ok(Box::new(
         read(&link).expect("the query contains a run").expect("the input is valid"),
     ))));
-    while let Some(to_us) = other.sim.viewer.playback.goal_us {
+    while let Some(to_us) = other.sim.viewer.playback.target_us {
         other.execute(vec![PlaybackCommand::Advance { to_us }.into()]);
     }
     let shown = |pair: &Pair| {

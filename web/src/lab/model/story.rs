@@ -8,6 +8,7 @@ use crate::lab::model::state::Simulation;
 pub use crate::lab::model::story_state::Move;
 use crate::lab::model::story_state::{Phase, Story};
 use crate::protocol::Command;
+use crate::protocol::TimedOperation;
 use crate::route::{Route, Section};
 use crate::setup::Field;
 use crate::viewer::model::action::Side;
@@ -25,8 +26,15 @@ pub struct Caption {
     pub title: &'static str,
     pub text: String,
     /// The label and action of the button that continues the tutorial; `None` after the last scene.
-    pub button: Option<(&'static str, Move)>,
+    pub button: Option<StoryButton>,
     pub is_playing: bool,
+}
+
+/// The button that continues the tutorial.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StoryButton {
+    pub label: &'static str,
+    pub movement: Move,
 }
 
 /// Returns the URL fragment that opens the tutorial's first step.
@@ -44,11 +52,12 @@ impl Simulation {
     pub fn story_caption(&self) -> Option<Caption> {
         let story = self.story.as_ref()?;
         let Scene { step, title, during, result, .. } = SCENES[story.scene];
-        let next = SCENES.get(story.scene + 1).map(|next| (next.button, Move::Next));
+        let next =
+            SCENES.get(story.scene + 1).map(|next| StoryButton { label: next.button, movement: Move::Next });
         let (text, button) = match story.phase {
             Phase::Left => (
                 "The story is paused while you explore the cluster.".into(),
-                Some(("Resume the story", Move::To(step))),
+                Some(StoryButton { label: "Resume the story", movement: Move::To(step) }),
             ),
             Phase::Over => (result(self, story), next),
             _ => (during.into(), next),
@@ -96,9 +105,9 @@ impl Simulation {
     fn catch_up(&mut self, scene: usize) -> Vec<Command> {
         let Scene { cluster, at_ms, .. } = SCENES[scene];
         let before = SCENES[..scene].iter().filter(|before| before.cluster == cluster);
-        let script = before
-            .clone()
-            .flat_map(|scene| (scene.operations)().into_iter().map(|what| (scene.at_ms * 1_000, what)));
+        let script = before.clone().flat_map(|scene| {
+            (scene.operations)().into_iter().map(|what| TimedOperation::new(scene.at_ms * 1_000, what))
+        });
         self.load(&presets::all()[0]);
         self.settings.setup.strategy = cluster.strategy;
         self.origin.script = script.collect();
@@ -116,12 +125,12 @@ impl Simulation {
     /// `None` if nothing changed.
     pub fn advance_story(&mut self) -> Option<Vec<Command>> {
         let mut story = self.story?;
-        let is_seeking = self.viewer.playback.seek_us.is_some() || self.viewer.playback.goal_us.is_some();
+        let is_seeking = self.viewer.playback.seek_us.is_some() || self.viewer.playback.target_us.is_some();
         if is_seeking || self.viewer.latest.run != self.viewer.run {
             return None;
         }
         let scene = &SCENES[story.scene];
-        let done = self.viewer.done().count();
+        let done = self.viewer.applied_operations().count();
         let operations = (scene.operations)();
         let mut commands = self.viewer.request_report();
         story.phase = match story.phase {

@@ -3,6 +3,7 @@ use crate::format::span;
 use crate::lab::model::action::QuickAction;
 use crate::lab::model::scenes::STEPS;
 use crate::lab::model::state::tests::Pair;
+use crate::lab::model::story::StoryButton;
 use crate::viewer::model::view_query::ViewQuery;
 use rumormill_core::Strategy;
 
@@ -18,7 +19,7 @@ fn go(pair: &mut Pair, movement: Move) -> String {
             return caption.text;
         }
         let next_us = pair.sim.viewer.playback.playing.then_some(pair.sim.viewer.latest.now_us + 5_000);
-        pair.play_to(pair.sim.viewer.playback.goal_us.or(next_us).unwrap_or(0));
+        pair.play_to(pair.sim.viewer.playback.target_us.or(next_us).unwrap_or(0));
     }
     panic!("{:?} does not finish", pair.sim.story);
 }
@@ -32,7 +33,7 @@ fn values(pair: &mut Pair, node: u32) -> String {
         .latest
         .detail
         .as_ref()
-        .and_then(|detail| detail.inside.as_ref())
+        .and_then(|detail| detail.internals.as_ref())
         .expect("the node is running");
     inside.entries.iter().map(|entry| entry.value.trim_matches('"')).collect::<Vec<_>>().join(" ")
 }
@@ -62,7 +63,7 @@ fn captions_match_simulated_run() {
         .latest
         .detail
         .as_ref()
-        .and_then(|detail| detail.why.clone())
+        .and_then(|detail| detail.missing_reason.clone())
         .expect("the node is missing the write");
     assert_eq!(why.because, "n20, which forwards to n25, is not running.");
     go(pair, Move::Next);
@@ -110,13 +111,17 @@ fn changing_run_leaves_story_and_allows_return() {
     let pair = &mut Pair::new();
     let caption = go(pair, Move::To(3));
     pair.dispatch(Action::Try(QuickAction::Cut));
-    let (_, back) =
+    let StoryButton { movement: back, .. } =
         pair.sim.story_caption().and_then(|caption| caption.button).expect("the story can be resumed");
     assert_eq!(
-        (pair.sim.story_step(), pair.sim.viewer.latest.spread.up, pair.sim.viewer.latest.spread.cut),
+        (
+            pair.sim.story_step(),
+            pair.sim.viewer.latest.spread.up,
+            pair.sim.viewer.latest.spread.is_partitioned
+        ),
         (None, 49, true)
     );
-    assert_eq!((go(pair, back), pair.sim.viewer.latest.spread.cut), (caption, false));
+    assert_eq!((go(pair, back), pair.sim.viewer.latest.spread.is_partitioned), (caption, false));
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn dragged_node_stays_at_drop_position() {
         assert!(
             pair.sim.viewer.zones(None).lay_out(size).1.nodes[30].distance(expected) < 6.0,
             "{:?}",
-            pair.sim.viewer.refused
+            pair.sim.viewer.rejection
         );
     }
     pair.dispatch(ViewAction::Seek(50_000));

@@ -64,9 +64,10 @@ fn write_form(form: &Form, on: &Callback<Action>) -> Html {
 /// Renders a button for each fault that matches `is_wanted` and applies in `state`.
 fn buttons(state: NodeState, form: &Form, on: &Callback<Action>, is_wanted: fn(&Fault) -> bool) -> Html {
     let button = |fault: &'static Fault| {
-        let kind = if form.between == Some(fault) { ButtonKind::Primary } else { ButtonKind::Plain };
+        let kind =
+            if form.pending_link_fault == Some(fault) { ButtonKind::Primary } else { ButtonKind::Plain };
         html! {
-            <Button label={fault.label} icon={fault.icon} testid={fault.name} shortcut={fault.key} title={fault.about} {kind}
+            <Button label={fault.label} icon={fault.icon} testid={fault.name} shortcut={fault.key} title={fault.description} {kind}
                 onclick={on.reform(move |()| Action::Fault(fault, None))} />
         }
     };
@@ -102,9 +103,9 @@ fn with_other(state: NodeState, form: &Form, on: &Callback<Action>) -> Html {
         <form class="buttons" onsubmit={named}>
             <div class="with-other">
                 <label for={OTHER_ID}>{ "Other node" }</label>
-                <input class="input other-node" id={OTHER_ID} value={form.other.clone()}
+                <input class="input other-node" id={OTHER_ID} value={form.other_node.clone()}
                     oninput={other} autocomplete="off" data-testid="other-node" />
-                if form.between.is_some() {
+                if form.pending_link_fault.is_some() {
                     <span class="muted" role="status" data-testid="other-asked">{ "Type its name and press Enter." }</span>
                 }
             </div>

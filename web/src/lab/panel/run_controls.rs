@@ -6,17 +6,17 @@ use crate::lab::model::presets;
 use crate::lab::model::state::{LinkNote, Simulation};
 use crate::protocol::Branch;
 use crate::protocol::operation::even_zones;
-use crate::ui::{Button, ButtonKind, IconName, Notice, Select, Tone};
+use crate::ui::{Button, ButtonKind, Choice, IconName, Notice, Select, Tone};
 use crate::viewer::model::time_scale::branch_label;
 use yew::prelude::*;
 
 /// Renders the preset selector.
 pub(crate) fn preset_selector(sim: &Simulation, on: &Callback<Action>) -> Html {
-    let own = sim.origin.preset.is_empty().then(|| ("".into(), sim.origin.own_name.clone().into()));
+    let own = sim.origin.preset.is_empty().then(|| Choice::new("", sim.origin.own_name.clone()));
     let presets = presets::all().iter().map(|preset| {
         let changed =
             if sim.settings.changed && preset.name == sim.origin.preset { " (modified)" } else { "" };
-        (AttrValue::from(preset.name), AttrValue::from(format!("{}{changed}", preset.title)))
+        Choice::new(preset.name, format!("{}{changed}", preset.title))
     });
     html! {
         <div class="picture-source">
@@ -35,7 +35,7 @@ pub(crate) fn zones(sim: &Simulation, on: &Callback<Action>) -> Html {
     let nodes = sim.viewer.nodes();
     let count = sim.viewer.zone_count();
     let options =
-        [1, 2, 3, 4].map(|count| (count.to_string().into(), counted(count, "zone", "zones").into())).to_vec();
+        [1, 2, 3, 4].map(|count| Choice::new(count.to_string(), counted(count, "zone", "zones"))).to_vec();
     html! {
         <>
             <label class="sr-only" for="zones">{ "Zones" }</label>

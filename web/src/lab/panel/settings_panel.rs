@@ -4,7 +4,7 @@ use crate::browser::time::random_u32;
 use crate::lab::model::action::Action;
 use crate::setup::{Edit, Errors, Field, Setup, Variation};
 use crate::ui::settings::{Form, fieldset};
-use crate::ui::{Button, ButtonKind, Check, IconName, Notice, Panel, SelectField, Tone};
+use crate::ui::{Button, ButtonKind, Check, Choice, IconName, Notice, Panel, SelectField, Tone};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::panel::navigation::back;
 use yew::prelude::*;
@@ -41,8 +41,8 @@ pub fn SettingsPanel(props: &SettingsPanelProps) -> Html {
         <div class="pair">
             { form.number(Field::Latency) }
             <SelectField label="Jitter" id="variation" value={props.setup.variation.as_str()}
-                options={vec![("fixed".into(), "none".into()), ("even".into(), "uniform, ±50%".into()),
-                    ("long-tail".into(), "long tail".into())]}
+                options={vec![Choice::new("fixed", "none"), Choice::new("even", "uniform, ±50%"),
+                    Choice::new("long-tail", "long tail")]}
                 onchange={form.on.reform(|word: String| Edit::Variation(Variation::parse(&word)))} />
         </div>
     };

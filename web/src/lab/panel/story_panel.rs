@@ -3,7 +3,7 @@
 use crate::compare::Curves;
 use crate::lab::model::action::Action;
 use crate::lab::model::scenes::STEPS;
-use crate::lab::model::story::{Caption, Move};
+use crate::lab::model::story::{Caption, Move, StoryButton};
 use crate::route::{Route, Section};
 use crate::ui::{Button, ButtonKind, IconName};
 use yew::prelude::*;
@@ -22,7 +22,7 @@ pub(crate) fn story(caption: Caption, on: &Callback<Action>, on_share: Callback<
                 if step > 1 {
                     <Button label="Back" kind={ButtonKind::Quiet} testid="story-back" onclick={go(Move::To(step - 1))} />
                 }
-                if let Some((label, movement)) = button {
+                if let Some(StoryButton { label, movement }) = button {
                     <Button {label} kind={ButtonKind::Primary} idle={is_playing} testid="story-next" onclick={go(movement)} />
                 } else {
                     <span class="story-away"><Button label="Share this run" testid="story-share" onclick={on_share} /></span>

@@ -105,7 +105,7 @@ impl Component for Sweep {
                     title="Run this setup with 100 seeds in the background. The band contains 90% of the runs"
                     onclick={link.callback(|()| Msg::Toggle)} />
                 }
-                { self.words(ctx, done, all, sweeping) }
+                { self.summary(ctx, done, all, sweeping) }
             </div>
         }
     }
@@ -138,7 +138,7 @@ impl Sweep {
         }
     }
 
-    fn words(&self, ctx: &Context<Self>, done: u64, all: u64, sweeping: bool) -> Html {
+    fn summary(&self, ctx: &Context<Self>, done: u64, all: u64, sweeping: bool) -> Html {
         if let Some(why) = &self.failed {
             return html! { <span class="field-error" role="alert">{ format!("Sweep failed: {why}") }</span> };
         }
@@ -163,9 +163,9 @@ impl Sweep {
 }
 
 fn in_words(band: &Band) -> String {
-    let reached = match band.reached == band.runs {
+    let reached = match band.complete_runs == band.runs {
         true => "90%".to_owned(),
-        false => format!("{} complete, 90% of those", band.reached),
+        false => format!("{} complete, 90% of those", band.complete_runs),
     };
     match band.took_us.map(|[low, _, high]| (span(low), span(high))) {
         Some((low, high)) if low == high => format!("{} seeds, {reached} after {low}", band.runs),

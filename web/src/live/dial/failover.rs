@@ -15,8 +15,8 @@ pub(in crate::live) struct Failover {
     was_live: bool,
     silent_since_ms: Option<u64>,
     /// The node that became unresponsive, kept until a node responds.
-    lost: Option<NodeId>,
-    tried: Set<NodeId>,
+    unresponsive_node: Option<NodeId>,
+    tried_members: Set<NodeId>,
 }
 
 impl Failover {
@@ -28,7 +28,7 @@ impl Failover {
     /// Records that the connected node is responsive. If this completes a failover, returns the node that
     /// it replaced.
     pub(in crate::live) fn on_message(&mut self, node: &NodeId) -> Option<NodeId> {
-        let lost = self.lost.take().filter(|lost| lost != node);
+        let lost = self.unresponsive_node.take().filter(|lost| lost != node);
         *self = Self { was_live: true, ..Self::default() };
         lost
     }
@@ -53,14 +53,14 @@ impl Failover {
             return None;
         }
         self.silent_since_ms = Some(now_ms);
-        if self.lost.is_none() {
-            self.lost = Some(observed.clone());
-            self.tried.insert(observed.clone());
+        if self.unresponsive_node.is_none() {
+            self.unresponsive_node = Some(observed.clone());
+            self.tried_members.insert(observed.clone());
         }
-        let next = members.find(|member| !self.tried.contains(*member));
+        let next = members.find(|member| !self.tried_members.contains(*member));
         match next {
-            Some(member) => _ = self.tried.insert(member.clone()),
-            None => self.tried = Set::new(),
+            Some(member) => _ = self.tried_members.insert(member.clone()),
+            None => self.tried_members = Set::new(),
         }
         next
     }
@@ -84,8 +84,8 @@ mod tests {
             let next = failover.on_timeout(&members[0], members.iter(), 0, now_ms);
             next.map(|id| id.as_str().to_owned())
         };
-        let tried = [10_000, 12_999, 13_000, 15_000, 16_000, 19_000, 22_000].map(&mut at);
-        assert_eq!(tried.map(|name| name.unwrap_or_default()), ["", "", "b", "", "c", "", "a"]);
+        let tried_members = [10_000, 12_999, 13_000, 15_000, 16_000, 19_000, 22_000].map(&mut at);
+        assert_eq!(tried_members.map(|name| name.unwrap_or_default()), ["", "", "b", "", "c", "", "a"]);
         assert_eq!(failover.on_message(&members[2]).as_ref(), Some(&members[0]), "c replaces a");
         assert_eq!(failover.on_message(&members[2]), None, "the failover is reported only once");
     }

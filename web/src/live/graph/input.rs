@@ -2,6 +2,7 @@
 //! member rows must be in natural order.
 
 use super::symbols::in_blue;
+use crate::draw::figure::TreeMember;
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes};
 use crate::format::natural_order;
@@ -46,7 +47,7 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
     };
     let parent = |(at, row): (u32, &MemberRow)| {
         let propagation = view.queries.propagation.as_ref()?;
-        if row.id == propagation.write.0.node {
+        if row.id == propagation.write.writer.node {
             Some(at)
         } else {
             index(rows, propagation.arrival(&row.id)?.from.as_ref()?)
@@ -59,7 +60,11 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
         flagged: (0..).zip(rows).filter(|(_, row)| row.needs_attention()).map(|(at, _)| at).collect(),
         connections: connections(view, rows),
         tree,
-        tree_order: nodes.into_iter().chain(clients).map(|at| (at, forwards(at))).collect(),
+        tree_order: nodes
+            .into_iter()
+            .chain(clients)
+            .map(|node| TreeMember { node, forwards: forwards(node) })
+            .collect(),
         parents: (0..).zip(rows).map(parent).collect(),
         // The caption and legend are outside the canvas, so the layout can extend into the canvas margins.
         spare_px: 26.0,
@@ -114,7 +119,13 @@ pub(super) fn messages(
             ));
         }
         if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {
-            in_flight.push(nodes::Message { from, to, part, is_payload: flash.is_payload, is_lost: false });
+            in_flight.push(nodes::Message {
+                from,
+                to,
+                progress: part,
+                is_payload: flash.is_payload,
+                is_lost: false,
+            });
         } else if let Some(part) = progress(flash.departs_ms + TRAVEL_MS, PULSE_MS)
             && flash.is_payload
         {

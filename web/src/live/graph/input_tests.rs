@@ -3,6 +3,7 @@ use crate::draw::layout::Point;
 use crate::draw::{figure::Figure, views::ViewKind};
 use crate::live::fixtures::{id, member, own, snapshot, status, writer};
 use crate::live::graph::symbols::{self, Fill};
+use crate::live::model::events::WriteId;
 use crate::live::model::members::rows;
 use crate::live::model::propagation::Propagation;
 use crate::live::model::queries::Report;
@@ -67,7 +68,8 @@ fn tree_follows_the_engines_order_and_skips_members_that_do_not_forward() {
         view([tab, member("c", Status::Down), member("n2", Status::Alive), member("n10", Status::Alive)]);
     let cluster = cluster(&view, &rows(&view, 0));
     assert_eq!(cluster.names, ["a", "b-tab", "c", "n2", "n10"]);
-    assert_eq!(cluster.tree_order, [(0, true), (2, false), (4, true), (3, true), (1, false)]);
+    let order: Vec<_> = cluster.tree_order.iter().map(|member| (member.node, member.forwards)).collect();
+    assert_eq!(order, [(0, true), (2, false), (4, true), (3, true), (1, false)]);
 }
 
 #[test]
@@ -91,7 +93,8 @@ fn connections_of_all_responding_members_are_drawn_once() {
 #[test]
 fn propagation_tree_is_rooted_at_the_writer() {
     let mut view = alive(&["b", "c", "d"]);
-    let mut propagation = Propagation::new("k".to_owned(), (writer("c"), 1), false, 0);
+    let mut propagation =
+        Propagation::new("k".to_owned(), WriteId { writer: writer("c"), sequence: 1 }, false, 0);
     for (to, from) in [("a", "c"), ("b", "a")] {
         propagation.record(
             id(to),

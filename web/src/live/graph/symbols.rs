@@ -5,7 +5,7 @@
 use crate::draw::layout::Point;
 use crate::draw::nodes::{self, Message, Node, State, WriteState};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
-use crate::draw::symbols::sign;
+use crate::draw::symbols::to_svg;
 use crate::live::model::labels::Severity;
 use crate::live::model::members::{Health, MemberRow};
 use crate::live::model::replicas::Replica;
@@ -84,7 +84,7 @@ pub(super) fn in_blue(mut layers: Vec<Layer>) -> Vec<Layer> {
 }
 
 fn member_symbol(health: Health, fill: Fill) -> Html {
-    sign(&members(&[(CENTRE, health, fill)], 6.0))
+    to_svg(&members(&[(CENTRE, health, fill)], 6.0))
 }
 
 /// Renders a symbol with a label.
@@ -137,12 +137,12 @@ pub(super) fn legend(
             .map(|health| (member_symbol(health, Fill::Healthy), health.as_str())),
     );
     let ring = |radius| layer(Color::Alive, 1.0, Ink::Stroke(1.25), Shapes::Circles(radius, vec![CENTRE]));
-    entries.push((sign(&[ring(7.0), ring(3.5)]), "connected node"));
+    entries.push((to_svg(&[ring(7.0), ring(3.5)]), "connected node"));
     let line = Shapes::Lines(vec![(Point::new(1.0, 8.0), Point::new(15.0, 8.0))]);
-    entries.extend(lines.map(|label| (sign(&[layer(Color::Left, 1.0, Ink::Stroke(1.0), line)]), label)));
+    entries.extend(lines.map(|label| (to_svg(&[layer(Color::Left, 1.0, Ink::Stroke(1.0), line)]), label)));
     for (is_payload, label) in [(true, "write"), (false, "other message")] {
-        let message = Message { from: CENTRE, to: CENTRE, part: 1.0, is_payload, is_lost: false };
-        entries.push((sign(&in_blue(nodes::messages([message].into_iter(), 7.0, true))), label));
+        let message = Message { from: CENTRE, to: CENTRE, progress: 1.0, is_payload, is_lost: false };
+        entries.push((to_svg(&in_blue(nodes::messages([message].into_iter(), 7.0, true))), label));
     }
     html! {
         <ul class="live-legend" aria-label="Legend">

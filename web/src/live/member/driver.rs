@@ -61,7 +61,7 @@ fn handle_input(shared: &Shared, input: MachineInput) {
         while let Some(action) = driver.machine.poll() {
             driver.perform(shared, action);
         }
-        let written = driver.written();
+        let written = driver.take_flushed_links();
         if written.is_empty() {
             break;
         }
@@ -122,7 +122,7 @@ impl Driver {
 
     /// Removes and returns the links in `unsent` whose frames count as sent, because the socket is no longer
     /// full or has closed.
-    fn written(&mut self) -> Vec<LinkId> {
+    fn take_flushed_links(&mut self) -> Vec<LinkId> {
         let sockets = &self.sockets;
         let is_full =
             |link: &LinkId| sockets.get(link).is_some_and(|socket| socket.waiting_bytes() > WAITING_MOST);

@@ -1,7 +1,10 @@
 //! This tab's member: the same engine as in native nodes, controlled by commands from the page. It is a
 //! sans-I/O state machine that uses no browser APIs, so it can be tested natively.
 
-use super::protocol::{Change, End, Instruction, Join, LastChange, MemberStatus, Report, WriteResult};
+use super::protocol::{
+    Change, CurrentValue, End, Instruction, Join, LastChange, MemberStatus, NodeToken, Report, Traffic,
+    WriteResult,
+};
 use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
@@ -16,7 +19,7 @@ const REPORT_EVERY_US: u64 = 250_000;
 
 /// Maximum size of a value that is reported to the page, in bytes of JSON. The page shows only one line, so a
 /// longer value is replaced by an ellipsis.
-const READS_MAX: usize = 4_096;
+const VALUE_BYTES_MAX: usize = 4_096;
 
 /// An input to the member, from the page, a socket or the timer.
 #[derive(Debug)]
@@ -57,14 +60,21 @@ pub enum Action {
 pub struct Machine {
     engine: Option<Engine<Store>>,
     badge: String,
-    tokens: Vec<(String, String)>,
+    tokens: Vec<NodeToken>,
     actions: VecDeque<Action>,
     error: Option<String>,
-    last_change: Option<(Key, Option<NodeId>)>,
+    last_change: Option<KeyChange>,
     end: Option<End>,
     /// Whether the engine has produced any output since the last status report.
-    is_stirred: bool,
-    reported: Instant,
+    has_unreported_output: bool,
+    reported_at: Instant,
+}
+
+/// A changed key, and the peer that sent the change.
+#[derive(Clone, Debug)]
+struct KeyChange {
+    key: Key,
+    from: Option<NodeId>,
 }
 
 impl Machine {
@@ -87,12 +97,12 @@ impl Machine {
                 self.input(Input::Invalid { link, refusal }, now);
             }
             MachineInput::Sent(link) => self.input(Input::Sent { link }, now),
-            MachineInput::Closed { link, code, reason } => self.input(closed(link, code, reason), now),
+            MachineInput::Closed { link, code, reason } => self.input(close_input(link, code, reason), now),
             MachineInput::Timeout => self.input(Input::Timeout, now),
         }
         self.drain();
-        let is_due = self.is_stirred && now.since(self.reported).as_micros() >= REPORT_EVERY_US;
-        if is_instruction || is_due || self.end.is_some() && self.is_stirred {
+        let is_due = self.has_unreported_output && now.since(self.reported_at).as_micros() >= REPORT_EVERY_US;
+        if is_instruction || is_due || self.end.is_some() && self.has_unreported_output {
             self.report(now);
         }
     }
@@ -105,7 +115,7 @@ impl Machine {
     /// Returns the time at which the driver must pass in [`MachineInput::Timeout`], or `None` if no timer
     /// is needed.
     pub fn deadline(&self) -> Option<Instant> {
-        let report = self.is_stirred.then(|| self.reported + micros(REPORT_EVERY_US));
+        let report = self.has_unreported_output.then(|| self.reported_at + micros(REPORT_EVERY_US));
         let engine = self.engine.as_ref().and_then(Engine::deadline);
         engine.into_iter().chain(report).min()
     }
@@ -115,7 +125,7 @@ impl Machine {
             Instruction::Join(mut join) if self.engine.is_none() => {
                 self.badge = join.badge.clone();
                 self.tokens = mem::take(&mut join.tokens);
-                match begin(*join, now) {
+                match create_engine(*join, now) {
                     Ok(engine) => self.engine = Some(engine),
                     Err(why) => self.send_report(&Report::Failed(why)),
                 }
@@ -155,11 +165,14 @@ impl Machine {
             Change::Increment(by) => (Kind::Counter, engine.increment(&key, by, None, now).map(|_| true)),
             Change::Add(text) => (Kind::Set, engine.add(&key, &value(text)?, None, now)),
             Change::Remove(text) => (Kind::Set, engine.remove(&key, &value(text)?, now)),
-            Change::Delete => return Ok(WriteResult { changed: engine.delete(&key, now), now: None }),
+            Change::Delete => return Ok(WriteResult { changed: engine.delete(&key, now), current: None }),
         };
         let changed = changed.map_err(|error| error.to_string())?;
         let reading = engine.state().get(&key).find(|reading| reading.kind() == kind);
-        Ok(WriteResult { changed, now: reading.map(|reading| (kind, text(&reading))) })
+        Ok(WriteResult {
+            changed,
+            current: reading.map(|reading| CurrentValue { kind, json: text(&reading) }),
+        })
     }
 
     fn input(&mut self, input: Input, now: Instant) {
@@ -171,15 +184,16 @@ impl Machine {
     fn drain(&mut self) {
         let Some(engine) = &mut self.engine else { return };
         while let Some(output) = engine.poll() {
-            self.is_stirred = true;
+            self.has_unreported_output = true;
             match output {
                 // Strip the URL fragment: only native nodes use it, and browsers reject it in a
                 // WebSocket URL.
                 Output::Dial { link, address } => {
                     let url = address.as_str().split('#').next().unwrap_or_default().to_owned();
-                    let pass = self.tokens.iter().find(|(at, _)| *at == url).map(|(_, pass)| pass.clone());
-                    let shown = [self.badge.clone()].into_iter().chain(pass).collect();
-                    self.actions.push_back(Action::Dial(link, url, shown));
+                    let token =
+                        self.tokens.iter().find(|entry| entry.url == url).map(|entry| entry.token.clone());
+                    let credentials = [self.badge.clone()].into_iter().chain(token).collect();
+                    self.actions.push_back(Action::Dial(link, url, credentials));
                 }
                 Output::Send { link, frame } => self.actions.push_back(Action::Send(link, frame.to_vec())),
                 Output::Close { link, refusal } => self.actions.push_back(Action::Close(link, refusal)),
@@ -194,15 +208,17 @@ impl Machine {
                 Output::Event(Event::Stopped) => {
                     self.end.get_or_insert(End::Left);
                 }
-                Output::Event(Event::Changed { key, from, .. }) => self.last_change = Some((key, from)),
+                Output::Event(Event::Changed { key, from, .. }) => {
+                    self.last_change = Some(KeyChange { key, from })
+                }
                 Output::Event(_) => {}
             }
         }
     }
 
     fn report(&mut self, now: Instant) {
-        self.is_stirred = false;
-        self.reported = now;
+        self.has_unreported_output = false;
+        self.reported_at = now;
         let Some(engine) = &self.engine else { return };
         let stats = engine.stats();
         let own = engine.members().member(engine.id());
@@ -214,16 +230,16 @@ impl Machine {
             status: own.map_or(Status::Left, |own| own.status),
             incarnation: own.map_or(engine.config().generation.first_incarnation(), |own| own.incarnation),
             host: own.and_then(|own| own.relay.clone()).filter(|host| linked.contains(host)),
-            error: self.error.clone().filter(|_| linked.is_empty()),
+            error: if linked.is_empty() { self.error.clone() } else { None },
             linked,
             active: engine.members().active_count(),
             known: engine.members().len() as u32,
             keys: engine.state().len() as u32,
             store: engine.state().version().hash.0,
-            sent: (sent.messages, sent.bytes),
-            received: (received.messages, received.bytes),
+            sent: Traffic { messages: sent.messages, bytes: sent.bytes },
+            received: Traffic { messages: received.messages, bytes: received.bytes },
             refutations: stats.refutations,
-            last_change: self.last_change.clone().map(|(key, from)| {
+            last_change: self.last_change.clone().map(|KeyChange { key, from }| {
                 let value = engine.state().get(&key).next().map(|reading| text(&reading));
                 LastChange { key: key.as_str().to_owned(), value, from }
             }),
@@ -240,28 +256,29 @@ impl Machine {
 
 /// Creates the engine of a browser client. It cannot be dialled, so it joins through the first node that it
 /// reaches. It persists no data, so every start is a new writer.
-fn begin(join: Join, now: Instant) -> Result<Engine<Store>, String> {
-    let life = now.as_micros() / 1_000;
+fn create_engine(join: Join, now: Instant) -> Result<Engine<Store>, String> {
+    let generation = now.as_micros() / 1_000;
     let name = join.name().ok_or("joining requires an unscoped token with the role write")?;
     let mut config = EngineConfig::new(&join.cluster, name.clone());
-    config.generation = Generation(life);
+    config.generation = Generation(generation);
     config.tuning = join.tuning;
-    for url in &join.at {
+    for url in &join.seed_urls {
         config.join.push(Address::new(url).map_err(|error| format!("the address {url} {error}"))?);
     }
     if config.join.is_empty() {
         return Err("no node address is known".to_owned());
     }
-    let seed = life ^ u64::from(crc(name.as_str()));
-    Engine::new(config, Store::new(name, Generation(life)), seed, now).map_err(|error| error.to_string())
+    let seed = generation ^ u64::from(hash_name(name.as_str()));
+    Engine::new(config, Store::new(name, Generation(generation)), seed, now)
+        .map_err(|error| error.to_string())
 }
 
 /// Hashes the member's name, so that tabs that start in the same millisecond get different random seeds.
-fn crc(text: &str) -> u32 {
+fn hash_name(text: &str) -> u32 {
     text.bytes().fold(0, |sum: u32, byte| sum.rotate_left(5) ^ u32::from(byte))
 }
 
-fn closed(link: LinkId, code: u16, reason: String) -> Input {
+fn close_input(link: LinkId, code: u16, reason: String) -> Input {
     match (CloseCode::from_number(code), code) {
         (Some(code), _) => Input::LinkClosed { link, refusal: Refusal::new(code, reason) },
         // These codes are never sent; they mean that no close code was received (RFC 6455, §7.4.1).
@@ -272,7 +289,7 @@ fn closed(link: LinkId, code: u16, reason: String) -> Input {
 
 fn text(reading: &Reading<'_>) -> String {
     let json = |value: &Value| match value {
-        Value::Json(text) if text.len() <= READS_MAX => text.to_string(),
+        Value::Json(text) if text.len() <= VALUE_BYTES_MAX => text.to_string(),
         _ => "\"…\"".to_owned(),
     };
     let list = |values: Vec<String>| ["[", &values.join(","), "]"].concat();

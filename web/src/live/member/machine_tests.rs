@@ -35,7 +35,7 @@ impl Pair {
         let at = vec!["ws://n1/gossip#10.0.0.1".to_owned()];
         let cluster = cluster.to_owned();
         let badge = format!("{name}.proof");
-        let join = Join { cluster, badge, at, tuning: Tuning::default(), tokens: Vec::new() };
+        let join = Join { cluster, badge, seed_urls: at, tuning: Tuning::default(), tokens: Vec::new() };
         self.send(Instruction::Join(Box::new(join)));
     }
 
@@ -164,7 +164,9 @@ fn tab_joins_and_its_writes_replicate() {
     let key = |key: &str| Key::new(key).unwrap();
     assert_eq!(pair.node.state().register(&key("color")).map(Value::to_json), Some("teal".into()));
     assert_eq!(pair.node.state().counter(&key("visits")), Some(3));
-    let result = |kind, text: &str| Ok(WriteResult { changed: true, now: Some((kind, text.to_owned())) });
+    let result = |kind, text: &str| {
+        Ok(WriteResult { changed: true, current: Some(CurrentValue { kind, json: text.to_owned() }) })
+    };
     for (id, outcome) in [
         (1, result(Kind::Register, "\"teal\"")),
         (2, result(Kind::Counter, "3")),

@@ -74,7 +74,7 @@ impl BrowserNodePanel<'_> {
                 <span data-testid="live-browser-connection">{ connection }</span>
                 if status.host.is_some() {
                     <span class="muted num" data-testid="live-browser-facts">
-                        { format!("{} of {} members active · {keys}{sync} · {} sent · {}", status.active, status.known, bytes(status.sent.1), counted(status.refutations as usize, "refutation", "refutations")) }
+                        { format!("{} of {} members active · {keys}{sync} · {} sent · {}", status.active, status.known, bytes(status.sent.bytes), counted(status.refutations as usize, "refutation", "refutations")) }
                     </span>
                 }
             </>

@@ -25,11 +25,18 @@ pub struct Join {
     /// The member's credential: its name, a dot, and the proof that the name was issued to it.
     pub badge: String,
     /// The gossip addresses of the seed nodes, in order of preference.
-    pub at: Vec<String>,
+    pub seed_urls: Vec<String>,
     /// The gossip settings, copied from the connected node.
     pub tuning: Tuning,
-    /// Pairs of an address in `at` and its access token, for the addresses that have one.
-    pub tokens: Vec<(String, String)>,
+    /// Pairs of an address in `seed_urls` and its access token, for the addresses that have one.
+    pub tokens: Vec<NodeToken>,
+}
+
+/// The token for the node at a URL.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeToken {
+    pub url: String,
+    pub token: String,
 }
 
 impl Join {
@@ -75,7 +82,14 @@ pub enum Report {
 pub struct WriteResult {
     pub changed: bool,
     /// The kind of the key's value and its JSON text, or `None` if the key has no value.
-    pub now: Option<(Kind, String)>,
+    pub current: Option<CurrentValue>,
+}
+
+/// The value of a key after a write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CurrentValue {
+    pub kind: Kind,
+    pub json: String,
 }
 
 /// A status report of this tab's member.
@@ -99,9 +113,9 @@ pub struct MemberStatus {
     /// Hash of the writes that the member's store has seen.
     pub store: u64,
     /// Number of messages sent, and their total size in bytes.
-    pub sent: (u64, u64),
+    pub sent: Traffic,
     /// Number of messages received, and their total size in bytes.
-    pub received: (u64, u64),
+    pub received: Traffic,
     /// Number of suspicions that the member has refuted.
     pub refutations: u64,
     /// The reason for the latest link failure, if the member has no open link.
@@ -110,6 +124,13 @@ pub struct MemberStatus {
     pub last_change: Option<LastChange>,
     /// The reason why the member stopped, if it has.
     pub end: Option<End>,
+}
+
+/// The traffic in one direction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Traffic {
+    pub messages: u64,
+    pub bytes: u64,
 }
 
 /// A change to the member's store.

@@ -30,7 +30,7 @@ pub struct Room {
     tab: BrowserNode,
     is_refused: bool,
     /// While the screen is green, the timer that resets it.
-    green: Option<Timeout>,
+    highlight_timer: Option<Timeout>,
     /// Rejoins when the URL fragment changes. A new demo's URL differs only in its fragment, so the browser
     /// does not reload the page.
     _other_code: crate::browser::Listener,
@@ -67,7 +67,7 @@ impl Component for Room {
         Self {
             tab,
             is_refused: false,
-            green: None,
+            highlight_timer: None,
             _other_code: page::on_hash_change(move |_| request_seat(&link)),
         }
     }
@@ -82,11 +82,11 @@ impl Component for Room {
                 self.tab.on_event(generation, event);
                 if last_change(&self.tab).is_some_and(|last_change| Some(last_change) != before) {
                     let link = ctx.link().clone();
-                    self.green = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
+                    self.highlight_timer = Some(Timeout::new(GREEN_MS, move || link.send_message(Msg::Fade)));
                 }
             }
             Msg::Rumor => drop(self.tab.write(0, &Command::Increment { key: "rumors".into(), by: 1 }, None)),
-            Msg::Fade => self.green = None,
+            Msg::Fade => self.highlight_timer = None,
         }
         true
     }
@@ -116,7 +116,7 @@ impl Component for Room {
             _ => ("Joining…".into(), String::new()),
         };
         html! {
-            <main class={classes!("room", member.and(self.green.as_ref()).map(|_| "has-update"))} data-testid="room">
+            <main class={classes!("room", member.and(self.highlight_timer.as_ref()).map(|_| "has-update"))} data-testid="room">
                 <div role="status"><h1>{ title }</h1><p class="room-message">{ text }</p></div>
                 if let Some(member) = member {
                     <Button label="Start a rumor" kind={ButtonKind::Primary} testid="room-rumor" onclick={ctx.link().callback(|()| Msg::Rumor)} />

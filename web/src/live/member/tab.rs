@@ -2,7 +2,9 @@
 //! status report. The member's logic is in `machine`.
 
 use super::super::dial::credentials;
-use super::protocol::{Change, End, Instruction, Join, MemberStatus, Report, WriteResult};
+use super::protocol::{
+    Change, CurrentValue, End, Instruction, Join, MemberStatus, NodeToken, Report, WriteResult,
+};
 use crate::browser::{Background, Job, Listener, page};
 use crate::live::model::values::value_from;
 use rumormill_api::exact::{Command, EntryView, Reply};
@@ -83,8 +85,11 @@ impl BrowserNode {
         self.renamed_from = None;
         // If there is no badge, pass an empty one; the worker then reports why it cannot join.
         let badge = self.saved.borrow().badge.clone().or_else(credentials::badge).unwrap_or_default();
-        let tokens = at.iter().filter_map(|url| Some((url.clone(), credentials::get(url)?))).collect();
-        self.start(Join { cluster, badge, at, tuning, tokens });
+        let tokens = at
+            .iter()
+            .filter_map(|url| Some(NodeToken { url: url.clone(), token: credentials::get(url)? }))
+            .collect();
+        self.start(Join { cluster, badge, seed_urls: at, tuning, tokens });
     }
 
     /// Leaves the cluster gracefully. The worker is stopped once the leave has completed.
@@ -236,7 +241,9 @@ impl Saved {
 }
 
 fn outcome_of(key: String, result: WriteResult) -> Reply {
-    let Some((kind, text)) = result.now else { return Reply::Gone { changed: result.changed } };
+    let Some(CurrentValue { kind, json: text }) = result.current else {
+        return Reply::Gone { changed: result.changed };
+    };
     let value = value_from(&text);
     let author = None;
     let stamp_us = None;

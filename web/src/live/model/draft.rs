@@ -5,7 +5,7 @@ use crate::live::model::labels;
 use crate::live::model::requests::WriteRequest;
 use crate::live::model::state::View;
 use crate::live::model::text_format::Format;
-use crate::live::model::values::{JsonType, json_type, parts, shown, value_from};
+use crate::live::model::values::{JsonType, array_elements, display_text, json_type, value_from};
 use rumormill_api::exact::{Command, EntryView, Json};
 use rumormill_core::Kind;
 use serde_json::Value;
@@ -37,7 +37,7 @@ pub struct Draft {
     pub original: Option<Json>,
     /// The values that the user is aware of: each key's value when it was first entered since the last write,
     /// followed by the values sent from this form. Any other value is a conflicting write by another client.
-    known: Vec<(String, Option<Reading>)>,
+    known_values: Vec<KnownValue>,
     /// The value's remaining TTL when editing began, in milliseconds.
     first_left_ms: Option<u64>,
     /// The text of the TTL field, in seconds. An empty string means no TTL, and `None` keeps the current
@@ -45,6 +45,13 @@ pub struct Draft {
     pub ttl_s: Option<String>,
     /// Whether the user has changed the draft since it was loaded or submitted.
     pub is_edited: bool,
+}
+
+/// The state of a key that the user has seen or written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct KnownValue {
+    key: String,
+    reading: Option<Reading>,
 }
 
 impl Draft {
@@ -59,17 +66,17 @@ impl Draft {
             }
             Kind::Register | Kind::MultiValue => {}
         }
-        let values = if entry.kind == Kind::MultiValue { parts(&entry.value) } else { Vec::new() };
+        let values = if entry.kind == Kind::MultiValue { array_elements(&entry.value) } else { Vec::new() };
         let value = values.first().unwrap_or(&entry.value);
         let (format, content) = Format::of(value);
-        let known = vec![(key.clone(), Some(reading(entry)))];
+        let known = vec![KnownValue { key: key.clone(), reading: Some(reading(entry)) }];
         Self {
             format,
             original: Some(value.clone()),
             operation: Operation::Set,
             key,
             content,
-            known,
+            known_values: known,
             first_left_ms: left_ms(entry, now_us),
             ..Self::default()
         }
@@ -113,9 +120,9 @@ impl Draft {
             self.first_left_ms = None;
             self.ttl_s = None;
         }
-        if self.known.iter().all(|(known, _)| *known != key) {
+        if self.known_values.iter().all(|known| known.key != key) {
             let now = view.register(&key).map(reading);
-            self.known.push((key, now));
+            self.known_values.push(KnownValue { key, reading: now });
         }
     }
 
@@ -140,7 +147,10 @@ impl Draft {
         ];
         let mut held =
             operations.into_iter().filter(|(kind, _)| view.entries.contains_key(&(key.clone(), *kind)));
-        let kind = held.clone().next().filter(|_| held.all(|(_, operation)| operation != self.operation))?.0;
+        let (kind, _) = held.clone().next()?;
+        if held.any(|(_, operation)| operation == self.operation) {
+            return None;
+        }
         Some(format!("This key is a {}. Delete it before you write another type.", labels::kind(kind)))
     }
 
@@ -169,9 +179,11 @@ impl Draft {
     /// Returns the remaining TTL of the value that this draft replaces, in milliseconds. If that value
     /// expired during editing, the original TTL is used, so that the new value does not become permanent.
     pub fn left_ms(&self, view: &View, now_ms: u64) -> Option<u64> {
+        if self.operation != Operation::Set {
+            return None;
+        }
         view.register(&self.effective_key(view))
             .map_or(self.first_left_ms, |entry| left_ms(entry, view.node_clock_us(now_ms)))
-            .filter(|_| self.operation == Operation::Set)
     }
 
     /// Returns the TTL of the write in milliseconds, or a message if the TTL field is invalid.
@@ -199,11 +211,11 @@ impl Draft {
         let expires = matches!(self.ttl_ms(view, 0), Ok(Some(_)));
         self.first_left_ms.take_if(|_| !expires);
         let value = self.value();
-        let Self { operation, content, known, .. } = self;
+        let Self { operation, content, known_values: known, .. } = self;
         match operation {
             Operation::Set => {
-                let now = (key.clone(), view.register(&key).map(reading));
-                known.retain(|(known, _)| *known == key);
+                let now = KnownValue { key: key.clone(), reading: view.register(&key).map(reading) };
+                known.retain(|known| known.key == key);
                 // Accept only the newest known value, unless the last write has not succeeded and an earlier
                 // value may still be current.
                 if view
@@ -215,14 +227,16 @@ impl Draft {
                     known.drain(..known.len().saturating_sub(1));
                 }
                 if !known.contains(&now) {
-                    let expired = known.iter().any(|(_, known)| matches!(known, Some((_, true))));
-                    let change = match &now.1 {
+                    let expired = known.iter().any(|known| matches!(known.reading, Some((_, true))));
+                    let change = match &now.reading {
                         None => "It was deleted or has expired.".to_owned(),
-                        Some((value, true)) => format!("It now has a TTL, and this value:\n{}", shown(value)),
-                        Some((value, _)) if expired => {
-                            format!("It now has no TTL, and this value:\n{}", shown(value))
+                        Some((value, true)) => {
+                            format!("It now has a TTL, and this value:\n{}", display_text(value))
                         }
-                        Some((value, _)) => format!("It now has this value:\n{}", shown(value)),
+                        Some((value, _)) if expired => {
+                            format!("It now has no TTL, and this value:\n{}", display_text(value))
+                        }
+                        Some((value, _)) => format!("It now has this value:\n{}", display_text(value)),
                     };
                     *known = vec![now];
                     return Err(format!(
@@ -234,10 +248,13 @@ impl Draft {
                     return Err(text);
                 }
                 if is_multi_value {
-                    known.push((now.0, Some((value_from(&format!("[{}]", value.0)), false))));
+                    known.push(KnownValue {
+                        key: now.key,
+                        reading: Some((value_from(&format!("[{}]", value.0)), false)),
+                    });
                     return Ok(Command::Put { key, value });
                 }
-                known.push((now.0, Some((value.clone(), expires))));
+                known.push(KnownValue { key: now.key, reading: Some((value.clone(), expires)) });
                 Ok(Command::Set { key, value })
             }
             Operation::Insert if content.trim().is_empty() => Err("Enter an element.".to_owned()),

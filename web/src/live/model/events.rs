@@ -47,7 +47,14 @@ pub struct Row {
     pub subject: String,
     pub detail: String,
     /// The writer and the sequence number of the write that changed a key, if known.
-    pub write: Option<(Writer, u32)>,
+    pub write: Option<WriteId>,
+}
+
+/// Identifies a write by its writer and its sequence number.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WriteId {
+    pub writer: Writer,
+    pub sequence: u32,
 }
 
 impl Row {
@@ -83,7 +90,8 @@ impl Row {
             event,
             write.as_ref().map(|(writer, _)| &writer.node),
         );
-        Some(Self { subject: key.to_string(), detail: received(from.as_ref()), write: write.clone(), ..row })
+        let write = write.clone().map(|(writer, sequence)| WriteId { writer, sequence });
+        Some(Self { subject: key.to_string(), detail: received(from.as_ref()), write, ..row })
     }
 
     /// Converts a trace record. If the node `has_facts`, they describe the key changes instead.

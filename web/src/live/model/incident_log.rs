@@ -80,7 +80,7 @@ impl IncidentLog {
     }
 
     /// Returns, for each of the latest outages that the connected node recorded, the first of `members` that it lost.
-    pub fn returned(&self, members: &[&NodeId]) -> Vec<NodeId> {
+    pub fn reconnected_members(&self, members: &[&NodeId]) -> Vec<NodeId> {
         let mut returned = Vec::new();
         let mut previous_end_us = None;
         for Record { view, .. } in

@@ -143,8 +143,8 @@ fn one_returned_member_is_queried_for_each_outage() {
         down("f", (30, 35), "alive"),
     ];
     let mut log = combined(&[&own]);
-    assert_eq!(log.returned(&["c", "d", "e", "f"].map(id).each_ref()), ["c", "f"].map(id));
-    assert_eq!(log.returned(&[&id("d")]), [id("d")]);
+    assert_eq!(log.reconnected_members(&["c", "d", "e", "f"].map(id).each_ref()), ["c", "f"].map(id));
+    assert_eq!(log.reconnected_members(&[&id("d")]), [id("d")]);
     log.record(Source::Returned, id("c"), extended(&[down("a", (2, 9), "alive")]));
     assert_eq!(log.all.len(), own.len());
     assert_eq!(log.for_another_node().reconnections.len(), 4);

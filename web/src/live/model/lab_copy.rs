@@ -4,8 +4,8 @@
 use crate::format::counted;
 use crate::handoff::Handoff;
 use crate::live::model::state::{SeenMember, View};
-use crate::live::model::values::parts;
-use crate::protocol::Operation;
+use crate::live::model::values::array_elements;
+use crate::protocol::{Operation, TimedOperation};
 use crate::setup::{Field, NODES_MAX, Setup, Variation};
 use crate::worker::batch::band::median;
 use rumormill_api::exact::Json;
@@ -28,7 +28,14 @@ struct Approximation {
     setup: Setup,
     /// The one-way latency in microseconds, and the number of round trips from which it was estimated. `None`
     /// if there were too few, in which case `setup` has the default latency.
-    trip: Option<(u64, usize)>,
+    latency_estimate: Option<LatencyEstimate>,
+}
+
+/// A latency, and the number of round trips from which it was estimated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LatencyEstimate {
+    one_way_us: u64,
+    samples: usize,
 }
 
 /// Returns a simulation setup for the cluster's active members, or `None` before the first snapshot.
@@ -36,32 +43,32 @@ fn approximate(view: &View) -> Option<Approximation> {
     let status = view.status.as_deref()?;
     let active = view.members.values().filter(|member| member.view.status.is_active()).count();
     let nodes = active.clamp(1, NODES_MAX as usize);
-    let trip = trip(view.events.messages(), &status.node);
+    let latency_estimate = latency_estimate(view.events.messages(), &status.node);
     let mut setup = Setup { variation: Variation::LongTail, ..Setup::default() }
         .with_tuning(&status.tuning)
         .with(Field::Nodes, nodes.to_string());
-    if let Some((one_way_us, _)) = trip {
+    if let Some(LatencyEstimate { one_way_us, .. }) = latency_estimate {
         setup = setup.with(Field::Latency, format!("{:.2}", (one_way_us as f64 / 1_000.0).max(0.01)));
     }
-    Some(Approximation { setup, trip })
+    Some(Approximation { setup, latency_estimate })
 }
 
 /// Returns a copy of the cluster and its data for the Lab, or `None` before the first snapshot.
 pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
     let status = view.status.as_deref()?;
-    let Approximation { setup, trip } = approximate(view)?;
+    let Approximation { setup, latency_estimate } = approximate(view)?;
     let nodes = NodeMap::of(view);
     let names = nodes.names.iter().map(|name| (*name).clone()).collect();
     let setup = Setup { names, ..setup }.with(Field::Nodes, nodes.names.len().to_string());
     let ms = setup.text(Field::Latency);
-    let travels = match trip {
-        Some((_, trips)) => {
+    let travels = match latency_estimate {
+        Some(LatencyEstimate { samples: trips, .. }) => {
             format!("The latency is {ms} ms, half the median of {trips} measured round trips.")
         }
         None => format!("No round trips have been measured yet, so the latency is the default of {ms} ms."),
     };
-    let Script { operations, entries, left_out } = script(view, &nodes);
-    let left_out = match left_out {
+    let Script { operations, entries, omitted_entries } = script(view, &nodes);
+    let omitted_entries = match omitted_entries {
         0 => String::new(),
         count => {
             let count = counted(count, "entry", "entries");
@@ -73,14 +80,14 @@ pub(in crate::live) fn handoff(view: &View) -> Option<Handoff> {
         count => format!(" ({count} down, simulated as a crash at the start)"),
     };
     let text = format!(
-        "Copy of cluster {}, as seen by {}: {}{down}, {}. {travels} Zones, packet loss, load, hardware and TTLs are not simulated, and numbers keep 17 digits. A link or file of this run contains the values.{left_out}",
+        "Copy of cluster {}, as seen by {}: {}{down}, {}. {travels} Zones, packet loss, load, hardware and TTLs are not simulated, and numbers keep 17 digits. A link or file of this run contains the values.{omitted_entries}",
         status.cluster,
         status.node,
         counted(nodes.names.len(), "node", "nodes"),
         counted(entries, "entry", "entries"),
     );
     let name = "Copy of a live cluster".to_owned();
-    Some(Handoff { name, setup, script: operations, from_us: 0, model_of: Some(text) })
+    Some(Handoff { name, setup, script: operations, from_us: 0, model_description: Some(text) })
 }
 
 /// Maps the cluster's members to simulated nodes.
@@ -114,9 +121,9 @@ impl<'a> NodeMap<'a> {
 
 /// The operations that run at the start of the simulation, and the numbers of copied and omitted entries.
 struct Script {
-    operations: Vec<(u64, Operation)>,
+    operations: Vec<TimedOperation>,
     entries: usize,
-    left_out: usize,
+    omitted_entries: usize,
 }
 
 /// Builds the initial operations: members that are down crash, and the others write the observed
@@ -132,8 +139,8 @@ fn script(view: &View, nodes: &NodeMap<'_>) -> Script {
             entries += 1;
         }
     }
-    let operations = script.into_iter().map(|operation| (0, operation)).collect();
-    Script { operations, entries, left_out: view.entries.len() - entries }
+    let operations = script.into_iter().map(|operation| TimedOperation::new(0, operation)).collect();
+    Script { operations, entries, omitted_entries: view.entries.len() - entries }
 }
 
 /// Returns the writes that recreate an entry, or an empty vector if it cannot be recreated.
@@ -146,7 +153,7 @@ fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<O
         Kind::Counter => {
             text(value).parse().map(|by| Operation::Increment { node, key, by }).into_iter().collect()
         }
-        Kind::Set => parts(value)
+        Kind::Set => array_elements(value)
             .iter()
             .map(|part| Operation::Add { node, key: key.clone(), element: text(part) })
             .collect(),
@@ -157,7 +164,7 @@ fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<O
                 key: key.clone(),
                 value: text(&part),
             };
-            let values = Some(parts(value)).filter(|values| values.len() <= nodes.up.len());
+            let values = Some(array_elements(value)).filter(|values| values.len() <= nodes.up.len());
             nodes.up.iter().zip(values.unwrap_or_default()).map(put).collect()
         }
     }
@@ -165,9 +172,15 @@ fn operations(key: &str, kind: Kind, value: &Json, nodes: &NodeMap<'_>) -> Vec<O
 
 /// Estimates the one-way latency in microseconds, as half the median round-trip time. Also returns the number
 /// of round trips used.
-fn trip<'a>(records: impl Iterator<Item = &'a TraceRecord>, own: &NodeId) -> Option<(u64, usize)> {
+fn latency_estimate<'a>(
+    records: impl Iterator<Item = &'a TraceRecord>,
+    own: &NodeId,
+) -> Option<LatencyEstimate> {
     let mut trips: Vec<u64> = round_trips(records, own).into_iter().map(|(_, us)| us).collect();
-    Some((median(&mut trips)? / 2, trips.len())).filter(|_| trips.len() >= TRIPS_MIN)
+    if trips.len() < TRIPS_MIN {
+        return None;
+    }
+    Some(LatencyEstimate { one_way_us: median(&mut trips)? / 2, samples: trips.len() })
 }
 
 /// Returns the round-trip times from each `Summary` or `Survey` that `own` sent to the peer's response, in
@@ -225,7 +238,8 @@ mod tests {
         let status = rumormill_api::StatusView { tuning, ..status("a", 1) };
         let members = vec![own("a"), member("b", Status::Alive), member("d", Status::Down)];
         view.apply(snapshot(5_000_000, status, members), 1_000);
-        let text = handoff(&view).expect("the view should have a snapshot").model_of.unwrap_or_default();
+        let text =
+            handoff(&view).expect("the view should have a snapshot").model_description.unwrap_or_default();
         assert!(text.contains("the default of"), "{text}");
 
         let mut set = entry("tags", 1);
@@ -258,11 +272,11 @@ mod tests {
         assert_eq!(scenario.network.latency.median().as_micros(), 500);
         let approximate = approximate(&view).expect("the view should have a snapshot").setup;
         assert_eq!(approximate.text(Field::Nodes), "2", "a prediction includes only active members");
-        let operations: Vec<_> = model.script.iter().map(|(_, operation)| operation.clone()).collect();
-        let (key, put) = (
-            |key: &str| key.to_owned(),
-            |node, value: &str| Operation::Put { node, key: "owner".to_owned(), value: value.to_owned() },
-        );
+        let operations: Vec<_> =
+            model.script.iter().map(|TimedOperation { operation, .. }| operation.clone()).collect();
+        let key = |key: &str| key.to_owned();
+        let put =
+            |node, value: &str| Operation::Put { node, key: "owner".to_owned(), value: value.to_owned() };
         let add = |element: &str| Operation::Add { node: 0, key: key("tags"), element: element.to_owned() };
         assert_eq!(
             operations,
@@ -276,7 +290,7 @@ mod tests {
                 Operation::Increment { node: 0, key: key("visits"), by: 7 },
             ]
         );
-        let text = model.model_of.unwrap_or_default();
+        let text = model.model_description.unwrap_or_default();
         for part in [
             "of 3 measured round trips",
             "Omitted: 1 entry",

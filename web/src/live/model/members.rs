@@ -133,7 +133,7 @@ pub struct MemberRow {
     pub unanswered_ms: Option<u64>,
     pub sync: SyncStatus,
     /// The number of active members and the total number of members in this member's list.
-    pub peers: Option<(u32, u32)>,
+    pub peers: Option<MemberCounts>,
     /// Age of the member's last status report, in milliseconds.
     pub report_age_ms: Option<u64>,
     /// The member's copy of the selected key, or `None` if no key is selected.
@@ -148,6 +148,13 @@ pub struct MemberRow {
     pub tags: String,
     /// A problem with the member's disk or store capacity.
     pub warning: Option<String>,
+}
+
+/// The size of a node's member list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberCounts {
+    pub active: u32,
+    pub known: u32,
 }
 
 impl MemberRow {
@@ -247,9 +254,14 @@ fn row(member: &SeenMember, view: &View, instances: Counts, now_ms: u64) -> Memb
         peers: match own {
             Some(own) => {
                 let active = own.members.iter().filter(|(status, _)| status.is_active());
-                Some((active.map(|(_, count)| count).sum(), own.members.values().sum()))
+                Some(MemberCounts {
+                    active: active.map(|(_, count)| count).sum(),
+                    known: own.members.values().sum(),
+                })
             }
-            None => seen.report.as_ref().map(|report| (report.active, report.known)),
+            None => {
+                seen.report.as_ref().map(|report| MemberCounts { active: report.active, known: report.known })
+            }
         },
         report_age_ms: seen.report.as_ref().map(|report| clock_us.saturating_sub(report.at_us) / 1_000),
         replica: view.queries.replicas.as_ref().map(|replicas| replicas.of(view, seen)),
@@ -401,6 +413,6 @@ mod tests {
 
     #[test]
     fn connected_nodes_member_counts_come_from_its_status() {
-        assert_eq!(rows(&view(vec![own("a")]), 1_000)[0].peers, Some((3, 3)));
+        assert_eq!(rows(&view(vec![own("a")]), 1_000)[0].peers, Some(MemberCounts { active: 3, known: 3 }));
     }
 }

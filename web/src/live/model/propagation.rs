@@ -3,10 +3,11 @@
 //! A write is identified by its writer and sequence number, and each member records when it applied which
 //! writes. Nothing is inferred: a member without a record is shown as such.
 
+use crate::live::model::events::WriteId;
 use crate::live::model::flash::{Flash, TRAVEL_MS};
 use rumormill_api::ArrivalView;
+use rumormill_core::NodeId;
 use rumormill_core::ordered::Map;
-use rumormill_core::{NodeId, Writer};
 
 /// Time for which a member without a record of the write is polled, in milliseconds.
 const POLLED_FOR_MS: u64 = 60_000;
@@ -26,7 +27,7 @@ pub struct Arrival {
 pub struct Propagation {
     pub key: String,
     /// The writer and the sequence number.
-    pub write: (Writer, u32),
+    pub write: WriteId,
     /// Time at which the dashboard began to track the write, in milliseconds on the browser's clock.
     pub since_ms: u64,
     /// Each member's response: its arrival, `None` if it has no record of the write, or an error.
@@ -37,8 +38,8 @@ pub struct Propagation {
 
 impl Propagation {
     /// Starts to track a write. Its hops are animated if it `is_recent`.
-    pub fn new(key: String, write: (Writer, u32), is_recent: bool, now_ms: u64) -> Self {
-        let animated = is_recent.then(|| Map::from_iter([(write.0.node.clone(), now_ms as f64)]));
+    pub fn new(key: String, write: WriteId, is_recent: bool, now_ms: u64) -> Self {
+        let animated = is_recent.then(|| Map::from_iter([(write.writer.node.clone(), now_ms as f64)]));
         Self { key, write, since_ms: now_ms, responses: Map::new(), animated }
     }
 
@@ -67,7 +68,7 @@ impl Propagation {
 
     /// Returns the time from the write to its arrival on `member`, and the maximum error, in microseconds.
     pub fn delay_us(&self, member: &NodeId) -> Option<(u64, u64)> {
-        let written = self.arrival(&self.write.0.node)?;
+        let written = self.arrival(&self.write.writer.node)?;
         let arrived = self.arrival(member)?;
         Some((arrived.at_us.saturating_sub(written.at_us), written.error_us + arrived.error_us))
     }
@@ -78,8 +79,10 @@ impl Propagation {
         let (Some(animated), mut hops) = (&mut self.animated, Vec::new()) else { return Vec::new() };
         let is_waiting =
             |animated: &Map<NodeId, f64>, (to, response): (&NodeId, &Result<Option<Arrival>, String>)| {
-                let from =
-                    response.as_ref().ok()?.as_ref()?.from.clone().filter(|_| !animated.contains_key(to))?;
+                if animated.contains_key(to) {
+                    return None;
+                }
+                let from = response.as_ref().ok()?.as_ref()?.from.clone()?;
                 let departs_ms = animated.get(&from)?.max(now_ms as f64);
                 Some(Flash { from, to: to.clone(), is_payload: true, departs_ms })
             };
@@ -102,7 +105,8 @@ mod tests {
 
     #[test]
     fn delay_corrects_only_a_measurable_clock_offset() {
-        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), false, 0);
+        let mut propagation =
+            Propagation::new("k".into(), WriteId { writer: writer("a"), sequence: 1 }, false, 0);
         propagation.record(id("b"), arrived(6_500, Some("a"), 5_000));
         propagation.record(id("c"), arrived(1_200, Some("a"), 9));
         assert_eq!(propagation.delay_us(&id("b")), None, "the writer has not responded");
@@ -115,7 +119,8 @@ mod tests {
 
     #[test]
     fn member_without_the_write_is_polled_for_a_limited_time() {
-        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), false, 0);
+        let mut propagation =
+            Propagation::new("k".into(), WriteId { writer: writer("a"), sequence: 1 }, false, 0);
         propagation.record(id("a"), arrived(1, None, 0));
         propagation
             .record(id("b"), Ok(ArrivalView { at_us: None, from: None, ahead_us: None, within_us: 0 }));
@@ -126,7 +131,8 @@ mod tests {
 
     #[test]
     fn hops_are_animated_once_and_in_path_order() {
-        let mut propagation = Propagation::new("k".into(), (writer("a"), 1), true, 0);
+        let mut propagation =
+            Propagation::new("k".into(), WriteId { writer: writer("a"), sequence: 1 }, true, 0);
         propagation.record(id("b"), arrived(3, Some("c"), 0));
         assert_eq!(propagation.take_hops(&id("d"), 0), [], "the hop to the sender is not known yet");
         propagation.record(id("c"), arrived(2, Some("a"), 0));

@@ -1,7 +1,7 @@
 //! Queries to the members, sent through the connected node. This module schedules the requests and stores the
 //! responses. It reads no clock and performs no I/O.
 
-use crate::live::model::events::EventLog;
+use crate::live::model::events::{EventLog, WriteId};
 use crate::live::model::incident_log::{IncidentLog, Source};
 use crate::live::model::lost_writes::LostWrites;
 use crate::live::model::propagation::Propagation;
@@ -139,13 +139,13 @@ pub struct Queries {
     /// The current values of the connected node's settings that can change at run time.
     pub config: Option<serde_json::Map<String, Value>>,
     /// Each member's result for the latest configuration change, or `None` while its response is pending.
-    pub configured: Map<NodeId, Option<Result<(), String>>>,
+    pub config_results: Map<NodeId, Option<Result<(), String>>>,
     pub propagation: Option<Propagation>,
     pub replicas: Option<Replicas>,
     /// The members' traces, while they are being collected for a recording.
     pub recording: Option<Gathering>,
     /// The names of the members that are missing from the latest recording, or an empty string.
-    pub unrecorded: String,
+    pub missing_from_recording: String,
     /// Name of the member tag that the connected node uses to assign zones.
     pub zone_tag: Option<String>,
     pub incidents: IncidentLog,
@@ -189,10 +189,12 @@ impl Queries {
         let oldest = [Source::Oldest, Source::SecondOldest].into_iter().zip(&others);
         due.extend(oldest.map(|(source, member)| (Query::Incidents(source, member.id.clone()), TIMEOUT_MS)));
         let names: Vec<&NodeId> = others.iter().map(|member| &member.id).collect();
-        for member in self.incidents.returned(&names) {
+        for member in self.incidents.reconnected_members(&names) {
             due.push((Query::Incidents(Source::Returned, member), TIMEOUT_MS));
         }
-        due.extend(self.lost_writes.former().map(|writer| (Query::Received(writer.clone()), FAST_MS)));
+        due.extend(
+            self.lost_writes.former_writers().map(|writer| (Query::Received(writer.clone()), FAST_MS)),
+        );
         // Updates do not report purged members, but the node's member list reveals them.
         due.extend(cluster.has_purged_members.then(|| (Query::Report(own.clone()), REPORT_MS)));
         let is_awaited = |id: &NodeId| {
@@ -200,9 +202,14 @@ impl Queries {
         };
         let ids = || members.iter().map(|member| member.id.clone());
         due.extend(ids().filter(is_awaited).map(|id| (Query::Arrival(id), sweep_ms.max(FAST_MS))));
-        let versions = others.iter().filter(|_| self.replicas.is_some());
-        due.extend(versions.map(|member| (Query::Versions(member.id.clone()), sweep_ms.max(FAST_MS))));
-        due.extend(ids().filter(|_| demand.reports).map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
+        if self.replicas.is_some() {
+            due.extend(
+                others.iter().map(|member| (Query::Versions(member.id.clone()), sweep_ms.max(FAST_MS))),
+            );
+        }
+        if demand.reports {
+            due.extend(ids().map(|id| (Query::Report(id), sweep_ms.max(REPORT_MS))));
+        }
 
         self.pending.retain(|_, query| {
             self.sent_ms.get(query).is_some_and(|sent_ms| now_ms < sent_ms + TIMEOUT_MS)
@@ -251,7 +258,7 @@ impl Queries {
     /// Builds a query for the connected node's configuration, and clears the results of the previous
     /// configuration change.
     pub fn request_config(&mut self, own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
-        self.configured.clear();
+        self.config_results.clear();
         self.request(Query::Config, own, now_ms).into_iter().collect()
     }
 
@@ -262,7 +269,7 @@ impl Queries {
         changes: &serde_json::Map<String, Value>,
         now_ms: u64,
     ) -> Vec<Outgoing> {
-        self.configured = members.iter().map(|member| (member.clone(), None)).collect();
+        self.config_results = members.iter().map(|member| (member.clone(), None)).collect();
         let request = |at: NodeId| {
             let id = self.register(Query::Configure(at.clone()), now_ms);
             Outgoing::Command(Request { id, command: Command::Configure { at, changes: changes.clone() } })
@@ -272,7 +279,7 @@ impl Queries {
 
     /// Builds a query for the full trace of each of `members`.
     pub fn request_traces(&mut self, members: &[NodeId], own: &NodeId, now_ms: u64) -> Vec<Outgoing> {
-        self.unrecorded.clear();
+        self.missing_from_recording.clear();
         self.recording = Some(Gathering::new(members.iter().cloned(), now_ms));
         members.iter().filter_map(|member| self.request(Query::Trace(member.clone()), own, now_ms)).collect()
     }
@@ -324,7 +331,7 @@ impl Queries {
                     recording.take(member, parse(value));
                 }
             }
-            Query::Configure(member) => drop(self.configured.insert(member, Some(value.map(drop)))),
+            Query::Configure(member) => drop(self.config_results.insert(member, Some(value.map(drop)))),
         }
     }
 
@@ -332,7 +339,7 @@ impl Queries {
     pub fn interrupt(&mut self) {
         self.abandon(&|_| true);
         self.recording = None;
-        for result in self.configured.values_mut().filter(|result| result.is_none()) {
+        for result in self.config_results.values_mut().filter(|result| result.is_none()) {
             *result =
                 Some(Err("the connection was lost; the change may or may not have been applied".to_owned()));
         }
@@ -356,7 +363,7 @@ impl Queries {
             }
             Query::Trace(member) => (member, PeerQuery::Past),
             Query::Arrival(member) => {
-                let (writer, sequence) = self.propagation.as_ref()?.write.clone();
+                let WriteId { writer, sequence } = self.propagation.as_ref()?.write.clone();
                 return Some(Outgoing::Arrival(ArrivalRequest::new(id, member, writer, sequence)));
             }
             Query::Configure(_) => return None,

@@ -101,7 +101,7 @@ fn latest_write_is_tracked_for_a_minimum_time() {
             None,
         ));
         let queried = due(view, demand, now_ms, "Arrival").len();
-        (view.queries.propagation.as_ref().map(|propagation| propagation.write.1), queried)
+        (view.queries.propagation.as_ref().map(|propagation| propagation.write.sequence), queried)
     };
     assert_eq!(
         [write(1, 1_000), write(2, 1_100), write(3, 1_000 + REPORT_MS)],
@@ -126,6 +126,8 @@ fn disconnect_leaves_configuration_change_outcome_unknown() {
     let Outgoing::Command(first) = &requests[0] else { panic!("{requests:?}") };
     reply(view, first.id, json!({}), 1_100);
     view.interrupt();
-    assert_eq!(view.queries.configured[&id("a")], Some(Ok(())));
-    assert!(matches!(&view.queries.configured[&id("b")], Some(Err(why)) if why.contains("may or may not")));
+    assert_eq!(view.queries.config_results[&id("a")], Some(Ok(())));
+    assert!(
+        matches!(&view.queries.config_results[&id("b")], Some(Err(why)) if why.contains("may or may not"))
+    );
 }

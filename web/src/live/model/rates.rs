@@ -48,10 +48,17 @@ struct Second {
 /// The traffic rates of the last [`SECONDS_MAX`] seconds.
 #[derive(Debug, Clone, Default)]
 pub struct RateSeries {
-    last: Option<(u64, Totals)>,
+    last: Option<TotalsSample>,
     /// Time of the newest bucket, in seconds since the Unix epoch.
     newest: u64,
     seconds: VecDeque<Second>,
+}
+
+/// The node's counters at one time.
+#[derive(Clone, Debug, PartialEq)]
+struct TotalsSample {
+    at_us: u64,
+    totals: Totals,
 }
 
 impl RateSeries {
@@ -60,9 +67,9 @@ impl RateSeries {
         if at_us / SECOND_US + CLOCK_BACK_MAX_S < self.newest {
             *self = Self::default();
         }
-        let last = self.last.replace((at_us, totals.clone()));
+        let last = self.last.replace(TotalsSample { at_us, totals: totals.clone() });
         self.advance(at_us / SECOND_US);
-        let Some((from_us, before)) = last else { return };
+        let Some(TotalsSample { at_us: from_us, totals: before }) = last else { return };
         let span_us = at_us.saturating_sub(from_us);
         let has_restarted = totals.sent_messages < before.sent_messages || totals.rounds < before.rounds;
         if span_us == 0 || span_us > GAP_MIN_US || has_restarted {

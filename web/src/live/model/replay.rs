@@ -90,7 +90,7 @@ impl Gathering {
                 }
                 all_facts.push(NodeFacts { node: member.clone(), facts });
             }
-            records.extend(before(member, past));
+            records.extend(initial_records(member, past));
             records.extend(
                 past.records
                     .iter()
@@ -122,7 +122,7 @@ fn to_local_clock(past: &PastView, record: &TraceRecord) -> Instant {
 
 /// Synthesises records for the member list and links that `member` had at the start of its trace. If an item
 /// changed during the trace, its first change reveals the initial state. Otherwise the current state is used.
-fn before(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
+fn initial_records(member: &NodeId, past: &PastView) -> Vec<TraceRecord> {
     let Some(first) = past.records.first() else { return Vec::new() };
     // A trace that includes the node's start is already complete.
     if past.records.iter().any(|record| matches!(record.event, TraceEvent::Started { .. })) {
@@ -269,7 +269,7 @@ mod tests {
         let records = vec![record("n1", 1_000, up), record("n1", 2_000, down)];
         let members = vec![fixtures::member("n2", Status::Alive)];
         let past = PastView { members, records, ahead_us: Some(500), within_us: 600 };
-        assert!(before(&id("n1"), &past).contains(&past.records[0]));
+        assert!(initial_records(&id("n1"), &past).contains(&past.records[0]));
     }
 
     #[test]

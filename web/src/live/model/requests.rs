@@ -1,7 +1,7 @@
 //! Tracks the user's write requests and their outcomes. A write is not shown as successful until the node
 //! acknowledges it.
 
-use crate::live::model::values::parts;
+use crate::live::model::values::array_elements;
 use rumormill_api::exact::{Command, EntryView, Reply, Request};
 use std::collections::VecDeque;
 
@@ -79,7 +79,7 @@ impl Requests {
         if let Some(request) = waiting {
             let took_ms = now_ms.saturating_sub(request.at_ms);
             request.outcome = match reply {
-                Reply::Done(entry) if matches!(&request.command, Command::Remove { element, .. } if parts(&entry.value).contains(element)) => {
+                Reply::Done(entry) if matches!(&request.command, Command::Remove { element, .. } if array_elements(&entry.value).contains(element)) => {
                     Outcome::Rejected("the element is still in the set".to_owned())
                 }
                 Reply::Done(entry) => Outcome::Done { entry, took_ms },

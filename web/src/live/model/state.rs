@@ -67,7 +67,7 @@ impl View {
         self.received_ms = now_ms;
         match message {
             ServerMessage::Snapshot { at_us, status, members, entries, badge } => {
-                self.begin(&status, at_us, now_ms);
+                self.prepare_for_snapshot(&status, at_us, now_ms);
                 self.can_join = badge.is_some();
                 self.on_update(at_us, status, members, entries, now_ms);
             }
@@ -137,7 +137,7 @@ impl View {
             own: &status.node,
             members: self.queryable().collect(),
             has_facts: self.has_facts(),
-            has_purged_members: self.known() < self.members.len(),
+            has_purged_members: self.known_member_count() < self.members.len(),
             events: &self.events,
             clock_us: self.node_clock_us(now_ms),
         };
@@ -170,7 +170,7 @@ impl View {
     }
 
     /// Returns the number of members that the connected node knows, according to its status.
-    pub fn known(&self) -> usize {
+    pub fn known_member_count(&self) -> usize {
         self.status.as_ref().map_or(0, |status| status.members.values().sum::<u32>() as usize)
     }
 
@@ -225,7 +225,7 @@ impl View {
 
     /// Prepares for a snapshot. If it comes from another cluster, node or node generation, resets the state
     /// that no longer applies.
-    fn begin(&mut self, status: &StatusView, at_us: u64, now_ms: u64) {
+    fn prepare_for_snapshot(&mut self, status: &StatusView, at_us: u64, now_ms: u64) {
         let before = self.status.as_deref().filter(|before| before.cluster == status.cluster);
         let is_same_cluster = before.is_some();
         let is_same_node = before.is_some_and(|before| before.node == status.node);
@@ -300,7 +300,7 @@ impl View {
     /// Removes the members that the connected node has purged. Updates do not report purges, so this compares
     /// with the node's queried member list.
     fn remove_purged_members(&mut self) {
-        let known = self.known();
+        let known = self.known_member_count();
         let own = self.status.as_ref().and_then(|own| self.queries.reports.get(&own.node));
         if let Some(own) = own.filter(|own| own.statuses.len() == known && known < self.members.len()) {
             self.members.retain(|id, _| own.statuses.contains_key(id));

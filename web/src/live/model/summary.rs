@@ -18,7 +18,14 @@ pub struct Summary {
     /// The incidents, grouped by cause and sorted by impact.
     pub groups: Vec<Group>,
     /// The problems, worst first.
-    pub problems: Vec<(Severity, String)>,
+    pub problems: Vec<Problem>,
+}
+
+/// An entry of the status line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    pub severity: Severity,
+    pub text: String,
 }
 
 impl Summary {
@@ -30,7 +37,7 @@ impl Summary {
                 (row, 0) => format!("{} {state}", short(&row.id)),
                 (_, others) => format!("{} nodes {state}", others + 1),
             };
-            Some((severity, text))
+            Some(Problem { severity, text })
         };
         let instances = Counts::of(view.instances());
         let members: Vec<_> = view.members().collect();
@@ -42,7 +49,8 @@ impl Summary {
             reconnections: &view.queries.incidents.reconnections,
         });
         let failures = groups.iter().filter(|group| group.needs_attention());
-        let failures = failures.map(|group| (group.severity, group.headline.clone()));
+        let failures =
+            failures.map(|group| Problem { severity: group.severity, text: group.headline.clone() });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
@@ -97,8 +105,10 @@ impl Summary {
     pub fn status(&self) -> (Severity, String) {
         match self.problems.as_slice() {
             [] => {}
-            [only] => return only.clone(),
-            [(severity, text), others @ ..] => return (*severity, format!("{text} · {} more", others.len())),
+            [only] => return (only.severity, only.text.clone()),
+            [Problem { severity, text }, others @ ..] => {
+                return (*severity, format!("{text} · {} more", others.len()));
+            }
         }
         if let Some(maintenance) = self.open().next() {
             return (Severity::Info, maintenance.headline.clone());

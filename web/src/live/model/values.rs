@@ -46,12 +46,12 @@ pub fn direction(value: &Json) -> &'static str {
 }
 
 /// Returns the elements of a JSON array, or an empty vector for any other value.
-pub fn parts(value: &Json) -> Vec<Json> {
+pub fn array_elements(value: &Json) -> Vec<Json> {
     serde_json::from_str(value.0.get()).unwrap_or_default()
 }
 
 /// Formats a value as a user would type it. This is the inverse of `value_from`.
-pub fn typed(value: &Json) -> String {
+pub fn input_text(value: &Json) -> String {
     let text = serde_json::from_str::<String>(value.0.get()).ok();
     // A text field converts carriage returns to line feeds, so a string that contains one must stay in
     // JSON form.
@@ -59,20 +59,21 @@ pub fn typed(value: &Json) -> String {
     text.filter(is_plain).unwrap_or_else(|| value.0.get().to_owned())
 }
 
-/// Formats a value for display. Unlike `typed`, this also quotes a string whose start or end would
+/// Formats a value for display. Unlike `input_text`, this also quotes a string whose start or end would
 /// be invisible.
-pub fn shown(value: &Json) -> String {
-    shown_key(&typed(value))
+pub fn display_text(value: &Json) -> String {
+    shown_key(&input_text(value))
 }
 
 /// Returns the forms of a value that a search matches against: as displayed, indented, and with escape
 /// sequences resolved. The iterator is lazy, so a form is built only if the previous ones did not match.
 pub fn searchable(value: &Json) -> impl Iterator<Item = String> {
     let forms: [fn(&Json) -> Option<String>; 3] = [
-        |value| Some(shown(value)),
+        |value| Some(display_text(value)),
         indented,
         |value| {
-            let unescaped = || shown(value).replace("\\\"", "\"").replace("\\\\", "\\").replace('\n', "↵");
+            let unescaped =
+                || display_text(value).replace("\\\"", "\"").replace("\\\\", "\\").replace('\n', "↵");
             value.0.get().contains('\\').then(unescaped)
         },
     ];
@@ -180,7 +181,7 @@ mod tests {
     fn numbers_keep_every_digit() {
         let exact = r#"{"id":[123456789012345678901234567890,3.14159265358979323846],"near":0.10000000000000000001,"x":3e-400}"#;
         let value = value_from(exact);
-        assert_eq!(shown(&value), exact);
+        assert_eq!(display_text(&value), exact);
         assert_eq!(value_from(&indented(&value).expect("the value should be long enough to indent")), value);
     }
 
@@ -195,9 +196,9 @@ mod tests {
     fn displayed_value_round_trips_through_input() {
         let check = |value: Value, expected: &str| {
             let value = value.into();
-            assert_eq!(shown(&value), expected);
+            assert_eq!(display_text(&value), expected);
             assert_eq!(value_from(expected), value, "{expected}");
-            assert_eq!(value_from(&typed(&value)), value, "{expected}");
+            assert_eq!(value_from(&input_text(&value)), value, "{expected}");
         };
         check(json!(8080), "8080");
         check(json!("8080"), "\"8080\"");
@@ -214,7 +215,11 @@ mod tests {
         check(json!({ "a": [1] }), "{\"a\":[1]}");
         check(json!("a\r\nb"), r#""a\r\nb""#);
         check(json!(null), "null");
-        assert_eq!(typed(&json!("a ").into()), "a ", "trailing whitespace is not quoted in an input field");
+        assert_eq!(
+            input_text(&json!("a ").into()),
+            "a ",
+            "trailing whitespace is not quoted in an input field"
+        );
         assert_eq!([shown_key("city"), shown_key("city ")], ["city", "\"city \""]);
     }
 

@@ -44,7 +44,10 @@ impl Draft {
     fn edit(&mut self, edit: Edit, before: &Self) {
         let is_back = edit == Edit::Limiter(before.setup.limiter);
         self.setup = self.setup.clone().edited(edit);
-        for field in [Field::Tokens, Field::Refill].into_iter().filter(|_| is_back) {
+        if !is_back {
+            return;
+        }
+        for field in [Field::Tokens, Field::Refill] {
             self.setup.typed.insert(field, before.setup.text(field).to_owned());
         }
     }
@@ -144,9 +147,9 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
                 <p class="field-error" role="alert" data-testid="live-config-error">{ text }</p>
             }
             <p><Button label="Apply" kind={ButtonKind::Primary} testid="live-config-apply" onclick={on.reform(|()| Msg::Apply)} /></p>
-            if error.is_none() && !view.queries.configured.is_empty() {
+            if error.is_none() && !view.queries.config_results.is_empty() {
                 <ul class="outcomes" aria-live="polite" data-testid="live-config-outcomes">
-                    { for view.queries.configured.iter().map(|(member, outcome)| result(member, outcome.as_ref())) }
+                    { for view.queries.config_results.iter().map(|(member, outcome)| result(member, outcome.as_ref())) }
                 </ul>
             }
         </Dialog>

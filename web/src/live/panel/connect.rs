@@ -10,7 +10,7 @@ use crate::live::model::state::View;
 use crate::live::msg::Msg;
 use crate::live::panel::command::ShellCommand;
 use crate::route::{Route, Section};
-use crate::ui::{Button, ButtonKind, IconName, Select, close};
+use crate::ui::{Button, ButtonKind, Choice, IconName, Select, close};
 use rumormill_core::{NodeId, sort::sort_by};
 use yew::prelude::*;
 
@@ -18,7 +18,9 @@ use yew::prelude::*;
 const OTHER: &str = "…";
 
 pub(in crate::live) fn address_form(live: &Live, on: &Callback<Msg>) -> Html {
-    let (connection, (typed, error)) = (live.session.connection(), &live.typed);
+    let connection = live.session.connection();
+    let typed = &live.address_input.text;
+    let error = &live.address_input.error;
     let is_current = connection.address().is_some_and(|address| address.label() == *typed);
     let is_settled = is_current && (connection.is_live() || connection.challenge().is_some());
     let onsubmit = on.reform(|event: SubmitEvent| {
@@ -66,19 +68,19 @@ pub(in crate::live) fn node_selector(
         let is_active = view.members.get(id).is_some_and(|member| member.view.status.is_active());
         if is_active { short(id) } else { format!("{} (unreachable)", short(id)) }
     };
-    let mut options: Vec<(AttrValue, AttrValue)> =
-        members.iter().map(|(id, _)| (id.to_string().into(), label(id).into())).collect();
-    options.push((OTHER.into(), "Other address…".into()));
+    let mut options: Vec<Choice> =
+        members.iter().map(|(id, _)| Choice::new(id.to_string(), label(id))).collect();
+    options.push(Choice::new(OTHER, "Other address…"));
     let onchange = on.reform(move |name: String| match members.iter().find(|(id, _)| id.as_str() == name) {
         Some((_, address)) => Msg::ConnectTo(address.clone()),
         None => Msg::EditAddress(true),
     });
     let value = current.map(|id| AttrValue::from(id.to_string()));
-    let otherwise = value.clone().unwrap_or(AttrValue::Static("none"));
+    let fallback_label = value.clone().unwrap_or(AttrValue::Static("none"));
     html! {
         <div class="live-node-selector">
             <label for="live-node">{ "Connected to" }</label>
-            <Select testid="live-node" id="live-node" value={value.unwrap_or_default()} {options} {otherwise} {onchange} />
+            <Select testid="live-node" id="live-node" value={value.unwrap_or_default()} {options} {fallback_label} {onchange} />
         </div>
     }
 }

@@ -64,9 +64,10 @@ pub(in crate::live) fn failure(
     now_ms: u64,
     on_retry: Callback<()>,
 ) -> Html {
-    let Some((failure, address)) =
-        connection.failure().zip(connection.address()).filter(|_| connection.challenge().is_none())
-    else {
+    if connection.challenge().is_some() {
+        return Html::default();
+    }
+    let Some((failure, address)) = connection.failure().zip(connection.address()) else {
         return Html::default();
     };
     let wait_ms = connection.retry_in_ms(now_ms);

@@ -2,7 +2,7 @@
 
 use crate::format::counted;
 use crate::live::model::changes::{Undo, common_prefix, replaced};
-use crate::live::model::values::{is_sensitive, parts, shown_key};
+use crate::live::model::values::{array_elements, is_sensitive, shown_key};
 use crate::live::msg::{Modal, Msg};
 use crate::live::panel::cells::{self, key_link, note};
 use crate::live::panel::diff;
@@ -125,7 +125,9 @@ impl Rows {
 pub(super) fn preview(version: &VersionView) -> Html {
     match &version.value {
         None => html! { <i>{ "deleted" }</i> },
-        Some(value) if version.binary => html! { <i>{ format!("binary, {} bytes", parts(value).len()) }</i> },
+        Some(value) if version.binary => {
+            html! { <i>{ format!("binary, {} bytes", array_elements(value).len()) }</i> }
+        }
         Some(value) => {
             html! { <span class="mono live-preview">{ cells::preview(&version.key, value) }</span> }
         }

@@ -8,7 +8,7 @@ use crate::live::model::link::Link;
 use crate::live::panel::cells::{more, note};
 use crate::live::screen::{Screen, ScreenProps};
 use crate::route::encode;
-use crate::ui::{Panel, SelectField, TextField};
+use crate::ui::{Choice, Panel, SelectField, TextField};
 use rumormill_api::history::{ChangeList, VersionState};
 use std::rc::Rc;
 use yew::prelude::*;
@@ -67,8 +67,8 @@ fn filter_fields(screen: &Screen) -> Html {
     if !node.is_empty() && names.iter().all(|name| *name != node) {
         names.push(node.clone().into());
     }
-    let mut options = vec![("".into(), "Any".into())];
-    options.extend(names.into_iter().map(|name| (name.clone(), name)));
+    let mut options = vec![Choice::new("", "Any")];
+    options.extend(names.into_iter().map(|name| Choice::new(name.clone(), name)));
     html! {
         <div class="live-filters">
             <TextField label="Key prefix" id="live-filter-prefix" value={prefix} oninput={screen.filter(|link| &mut link.changes.prefix)} />

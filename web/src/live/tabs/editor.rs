@@ -8,7 +8,7 @@ use crate::live::model::requests::{Outcome, WriteRequest};
 use crate::live::model::shortcuts::KEY_FIELD_ID;
 use crate::live::model::state::View;
 use crate::live::model::text_format::Format;
-use crate::live::model::values::{shown, shown_key};
+use crate::live::model::values::{display_text, shown_key};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
 use crate::live::panel::code_field::LineNumbers;
@@ -30,14 +30,23 @@ struct State {
     draft: Draft,
     /// The error that prevented the last submission.
     error: Option<String>,
-    /// The selected key, and the version of its entry that the draft was loaded from.
-    loaded: (Option<String>, Option<String>),
+    /// The key that the draft was loaded from.
+    loaded_key: Option<String>,
+    /// The version and the value that the key had then.
+    loaded_version: Option<String>,
     /// Whether the editor has sent a write and will select its key once it has succeeded.
     is_saving: bool,
     /// The unsaved drafts of other keys. `None` is the form for a new key.
-    set_aside: Vec<(Option<String>, Draft)>,
+    unsaved_drafts: Vec<UnsavedDraft>,
     /// The latest request that had completed when the selection changed. Its outcome is shown only for its own key.
     seen_request: Option<u64>,
+}
+
+/// The draft of a key that is not selected.
+#[derive(Debug)]
+struct UnsavedDraft {
+    key: Option<String>,
+    draft: Draft,
 }
 
 #[component]
@@ -89,7 +98,8 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             }
         })
     };
-    let (State { draft, error, seen_request, .. }, view) = (&*state.get(), screen.view());
+    let State { draft, error, seen_request, .. } = &*state.get();
+    let view = screen.view();
     // A double click or an auto-repeated Enter must not confirm a warning.
     let is_warned = error.is_some();
     let is_multiline = draft.operation == Operation::Set;
@@ -105,13 +115,15 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
         }
     });
     let is_new = screen.link.key.as_ref().is_none_or(|key| view.entries_of(key).next().is_none());
-    let replaced = view
-        .register(&draft.effective_key(&view))
-        .filter(|_| is_new && draft.is_edited && draft.operation == Operation::Set);
+    let sets_new_key = is_new && draft.is_edited && draft.operation == Operation::Set;
+    let replaced = if sets_new_key { view.register(&draft.effective_key(&view)) } else { None };
     let on_discard = {
         let state = state.clone();
         Callback::from(move |()| {
-            state.change(|state| (state.draft.is_edited, state.loaded.1) = (false, Some(String::new())))
+            state.change(|state| {
+                state.draft.is_edited = false;
+                state.loaded_version = Some(String::new());
+            })
         })
     };
     let (kind, label, verb) = match draft.operation {
@@ -167,7 +179,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                 } else {
                     <p class="field-hint" id="live-write-help">
                         { match screen.can_write {
-                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&shown(&entry.value))),
+                            true if let Some(entry) = replaced => format!("This key exists, with the value {}", first_line(&display_text(&entry.value))),
                             true => hint(draft, &view),
                             false if screen.claims.role < Role::Write => "Writing needs the role write or admin.".to_owned(),
                             false => "Writing needs a connection.".to_owned(),
@@ -206,7 +218,11 @@ fn submit(state: &Latest<State>, screen: &Screen) {
         let view = screen.view();
         let draft = &mut state.draft;
         match draft.ttl_ms(&view, clock_ms()).and_then(|ttl_ms| Ok((draft.command(&view)?, ttl_ms))) {
-            Ok(valid) => (write, state.error, state.is_saving) = (Some(valid), None, true),
+            Ok(valid) => {
+                write = Some(valid);
+                state.error = None;
+                state.is_saving = true;
+            }
             Err(error) => state.error = Some(error),
         }
     });
@@ -230,7 +246,8 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
             _ => true,
         };
         state.change(|state| {
-            (state.is_saving, state.draft.is_edited) = (false, written.is_none() || !is_saved(&state.draft))
+            state.is_saving = false;
+            state.draft.is_edited = written.is_none() || !is_saved(&state.draft);
         });
         drop(view);
         if let Some(written) = written.filter(|written| Some(written) != key.as_ref()) {
@@ -239,34 +256,36 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
         return;
     }
     let entry = key.as_ref().and_then(|key| view.entries_of(key).next());
-    let current = (key.clone(), entry.map(|entry| entry.version.clone() + entry.value.0.get()));
-    let is_outdated =
-        |state: &State| state.loaded.0 != current.0 || (state.loaded != current && !state.draft.is_edited);
+    let version = entry.map(|entry| entry.version.clone() + entry.value.0.get());
+    let is_outdated = |state: &State| {
+        state.loaded_key != *key || (state.loaded_version != version && !state.draft.is_edited)
+    };
     if is_outdated(&state.get()) {
         let mut draft = entry.map(|entry| Draft::editing(entry, screen.now_us)).unwrap_or_default();
         draft.set_key(key.clone().unwrap_or_default(), &view);
         let completed = view.requests.iter().next().filter(|request| !request.is_pending());
         state.change(|state| {
             let previous = std::mem::replace(&mut state.draft, draft);
-            if state.loaded.0 != *key {
+            if state.loaded_key != *key {
                 if previous.is_edited && !state.is_saving {
-                    state.set_aside.push((state.loaded.0.take(), previous));
+                    state.unsaved_drafts.push(UnsavedDraft { key: state.loaded_key.take(), draft: previous });
                 }
-                if let Some(at) = state.set_aside.iter().position(|(other, _)| other == key) {
-                    state.draft = state.set_aside.swap_remove(at).1;
+                if let Some(at) = state.unsaved_drafts.iter().position(|unsaved| unsaved.key == *key) {
+                    state.draft = state.unsaved_drafts.swap_remove(at).draft;
                 }
                 state.is_saving = false;
                 state.seen_request = completed.map(|request| request.id);
             }
             state.error = None;
-            state.loaded = current;
+            state.loaded_key.clone_from(key);
+            state.loaded_version = version;
         });
     }
 }
 
 fn outcome(request: &WriteRequest, view: &View) -> Html {
     let key = isolate_bidi(&shown_key(request.command.key()));
-    let value = |value: &Json| cells::value(value, &first_line(&shown(value)));
+    let value = |value: &Json| cells::value(value, &first_line(&display_text(value)));
     let what = match &request.command {
         Command::Set { value: new, .. } | Command::Put { value: new, .. } => {
             html! { <>{ key }{ " = " }{ value(new) }</> }

@@ -5,7 +5,7 @@ use crate::live::model::link::Link;
 use crate::live::model::shortcuts::SEARCH_ID;
 use crate::live::msg::Msg;
 use crate::live::screen::Screen;
-use crate::ui::Select;
+use crate::ui::{Choice, Select};
 use yew::prelude::*;
 
 pub(super) fn search_field(label: &'static str, link: &Link, on: &Callback<Msg>) -> Html {
@@ -18,7 +18,7 @@ pub(super) fn search_field(label: &'static str, link: &Link, on: &Callback<Msg>)
 
 /// Renders the status filter. Each option is a value and its label.
 pub(super) fn status_filter(screen: &Screen, options: &[(&'static str, &'static str)]) -> Html {
-    let options: Vec<_> = options.iter().map(|&(value, label)| (value.into(), label.into())).collect();
+    let options: Vec<_> = options.iter().map(|&(value, label)| Choice::new(value, label)).collect();
     html! {
         <>
             <label class="sr-only" for="live-status-filter">{ "Status" }</label>

@@ -22,7 +22,7 @@ pub(super) fn KeyVersions(ScreenProps { screen }: &ScreenProps) -> Html {
     let view = screen.view();
     let key = screen.link.key.clone().unwrap_or_default();
     let has_history = view.has_facts() && view.entries_of(&key).all(|entry| entry.kind == Kind::Register);
-    let api = screen.admin_api().filter(|_| has_history).cloned();
+    let api = if has_history { screen.admin_api().cloned() } else { None };
     let history =
         use_get::<KeyHistory>(api, format!("history/keys/{}", segment(&key)), screen.store_revision);
     // The ID of the version whose diff is shown, if it is not the newest.

@@ -8,7 +8,7 @@ use super::replication::replication;
 use crate::format::age;
 use crate::live::model::labels;
 use crate::live::model::link::Tab;
-use crate::live::model::values::{parts, shown, shown_key};
+use crate::live::model::values::{array_elements, display_text, shown_key};
 use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, node_link, note};
 use crate::live::panel::confirm::{Confirm, Done};
@@ -91,8 +91,11 @@ fn heading(screen: &Screen, key: Option<&str>) -> Html {
 
 /// Renders an entry's metadata, and the parts of its value that the editor does not show.
 fn contents(screen: &Screen, entry: &EntryView) -> Html {
-    let values =
-        if matches!(entry.kind, Kind::Set | Kind::MultiValue) { parts(&entry.value) } else { Vec::new() };
+    let values = if matches!(entry.kind, Kind::Set | Kind::MultiValue) {
+        array_elements(&entry.value)
+    } else {
+        Vec::new()
+    };
     let is_conflict = entry.kind == Kind::MultiValue && values.len() > 1;
     let button = |label: &'static str, testid: String, command: Command| {
         html! { <Button {label} {testid} disabled={!screen.can_write} onclick={screen.send(move || Msg::Write((command.clone(), None)))} /> }
@@ -105,7 +108,7 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
             true => button("Keep", testid, Command::Put { key, value: copy }),
             false => button("Remove", testid, Command::Remove { key, element: copy }),
         };
-        html! { <li><span class="mono live-value">{ cells::value(value, &shown(value)) }</span>{ action }</li> }
+        html! { <li><span class="mono live-value">{ cells::value(value, &display_text(value)) }</span>{ action }</li> }
     };
     let expiry = entry
         .expires_us
@@ -120,7 +123,7 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
             </p>
             if entry.kind == Kind::Counter {
                 <p class="live-row">
-                    <b class="live-counter num">{ shown(&entry.value) }</b>
+                    <b class="live-counter num">{ display_text(&entry.value) }</b>
                     { button("Add 1", "live-increment".into(), Command::Increment { key: entry.key.clone(), by: 1 }) }
                 </p>
             }
@@ -130,7 +133,7 @@ fn contents(screen: &Screen, entry: &EntryView) -> Html {
             if is_conflict || entry.kind == Kind::Set {
                 <ul class="live-list live-pairs">{ for values.iter().enumerate().take(PARTS_MAX).map(part) }</ul>
                 if values.len() > PARTS_MAX {
-                    <details><summary>{ format!("All {} values", values.len()) }</summary><p class="mono live-value">{ shown(&entry.value) }</p></details>
+                    <details><summary>{ format!("All {} values", values.len()) }</summary><p class="mono live-value">{ display_text(&entry.value) }</p></details>
                 }
             }
         </>

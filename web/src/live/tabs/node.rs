@@ -4,7 +4,7 @@ use super::{incidents, nodes, services};
 use crate::format::{age, bytes, group, span};
 use crate::live::api::segment;
 use crate::live::model::link::Tab;
-use crate::live::model::members::{Health, MemberRow};
+use crate::live::model::members::{Health, MemberCounts, MemberRow};
 use crate::live::model::state::View;
 use crate::live::msg::Msg;
 use crate::live::panel::cells::note;
@@ -105,12 +105,9 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
     let counters = own
         .map(|own| (own.store.version, own.totals.sent_messages, own.totals.sent_bytes, own.totals.throttled))
         .or(report.map(|report| (report.version, report.sent_messages, report.sent_bytes, report.throttled)));
-    let details = view
-        .queries
-        .reports
-        .get(&row.id)
-        .and_then(|report| report.details.as_ref())
-        .filter(|_| row.health.is_up());
+    let details = view.queries.reports.get(&row.id).and_then(|report| report.details.as_ref());
+    let details = if row.health.is_up() { details } else { None };
+    let report_age_ms = if row.is_self { None } else { row.report_age_ms };
     let first_sync = details.and_then(|details| details.sync.as_ref());
     let capacity = details.and_then(|details| details.capacity.as_ref());
     let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
@@ -123,8 +120,8 @@ fn facts(row: &MemberRow, view: &View) -> Vec<Fact> {
         ("Sync", row.health.is_up().then(|| row.sync.label())),
         ("First sync", first_sync.map(ToString::to_string)),
         ("Store capacity", capacity.map(|capacity| format!("{}% used", capacity.used_percent))),
-        ("Active members", row.peers.map(|(active, known)| format!("{active} of {known}"))),
-        ("Last report", row.report_age_ms.filter(|_| !row.is_self).map(|ms| format!("{} ago", age(ms)))),
+        ("Active members", row.peers.map(|MemberCounts { active, known }| format!("{active} of {known}"))),
+        ("Last report", report_age_ms.map(|ms| format!("{} ago", age(ms)))),
         ("Writes seen", counters.map(|(writes, ..)| group(writes))),
         (
             "Sent",

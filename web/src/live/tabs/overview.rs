@@ -109,7 +109,7 @@ fn headline(screen: &Rc<Screen>) -> Html {
     let summary = &screen.summary;
     let hidden = summary.open().count().saturating_sub(OPEN_MAX);
     let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
-    let severity = summary.problems.first().map(|(severity, _)| severity.as_str());
+    let severity = summary.problems.first().map(|problem| problem.severity.as_str());
     html! {
         <section class="panel live-headline" data-severity={severity} aria-label="Open incidents" data-testid="live-open-incidents">
             if severity.is_some() {

@@ -56,7 +56,7 @@ pub(super) fn replication(screen: &Screen, key: &str) -> Html {
 /// Describes how the write reached a member.
 fn arrival(propagation: &Propagation, row: &MemberRow) -> String {
     let from = match propagation.responses.get(&row.id) {
-        _ if row.id == propagation.write.0.node => return "written here".to_owned(),
+        _ if row.id == propagation.write.writer.node => return "written here".to_owned(),
         Some(Ok(Some(arrival))) => &arrival.from,
         Some(Ok(None)) => return "no record".to_owned(),
         Some(Err(why)) => return format!("unknown: {why}"),

@@ -40,7 +40,8 @@ pub(in crate::live) fn topology(screen: &Rc<Screen>) -> Html {
 fn caption(screen: &Screen, kind: ViewKind) -> Html {
     let view = screen.view();
     let by_health = Link { key: None, ..screen.link.clone() };
-    let key = view.queries.replicas.as_ref().filter(|_| kind != ViewKind::Matrix).map(|replicas| {
+    let replicas = if kind == ViewKind::Matrix { None } else { view.queries.replicas.as_ref() };
+    let key = replicas.map(|replicas| {
         html! { <>{ " " }{ key_link(screen, &replicas.key) }{ format!(": {}. ", replicas.summary(&view)) }<a href={by_health.href()}>{ "Show health" }</a></> }
     });
     let text: Html = match (kind, &view.queries.propagation) {
@@ -61,7 +62,7 @@ fn caption(screen: &Screen, kind: ViewKind) -> Html {
         }
         (ViewKind::Tree, _) => "The route that the gossip strategy computes for a write.".into(),
         (ViewKind::Propagation, Some(propagation)) => html! {
-            <>{ "The route that the latest write to " }{ key_link(screen, &propagation.key) }{ format!(" took from {}.", propagation.write.0.node) }</>
+            <>{ "The route that the latest write to " }{ key_link(screen, &propagation.key) }{ format!(" took from {}.", propagation.write.writer.node) }</>
         },
         (ViewKind::Propagation, None) if !view.has_facts() => {
             "The connected node’s version does not record the route of a write.".into()

@@ -5,17 +5,17 @@ use super::status::ClusterStatus;
 use super::views::no_write;
 use crate::draw::views::ViewKind;
 use crate::format::group;
-use crate::protocol::Spread;
-use crate::protocol::paths::paths_cut_words;
+use crate::protocol::paths::blocked_paths_label;
+use crate::protocol::{Spread, Suspect};
 use crate::ui::Tone;
 
 /// Returns the colour and text of the cluster status indicator. For a recording, the text only counts the
 /// nodes that have the write, because recordings do not show whether the cluster has converged.
 pub fn status(view: &Viewer) -> (Tone, String) {
     let cluster_status = view.cluster_status();
-    let Spread { since_us, informed, up, cut, paths_cut, .. } = view.latest.spread;
+    let Spread { since_us, informed, up, is_partitioned: cut, paths_cut, .. } = view.latest.spread;
     if !view.is_recording() || up == 0 {
-        return (cluster_status.tone(), cluster_status.words(&view.latest.spread));
+        return (cluster_status.tone(), cluster_status.label(&view.latest.spread));
     }
     let away = view.nodes().saturating_sub(up);
     let parted = if cut { "Partitioned, " } else { "" };
@@ -42,7 +42,7 @@ pub fn status(view: &Viewer) -> (Tone, String) {
     let words = if away > 0 { format!("{words}, {away} not running") } else { words };
     match paths_cut {
         0 => (tone, words),
-        count => (tone, format!("{words}, {}", paths_cut_words(count))),
+        count => (tone, format!("{words}, {}", blocked_paths_label(count))),
     }
 }
 
@@ -74,7 +74,9 @@ fn spoken_status(view: &Viewer, words: String) -> String {
         _ => words,
     };
     match &view.latest.suspect {
-        Some((node, by)) => format!("{stands}; {node} suspected by {}", group(u64::from(*by))),
+        Some(Suspect { node, peers: by }) => {
+            format!("{stands}; {node} suspected by {}", group(u64::from(*by)))
+        }
         None => stands,
     }
 }
@@ -99,11 +101,11 @@ mod tests {
             informed: 74,
             up: 100,
             pending: true,
-            repairs: true,
+            has_anti_entropy: true,
             ..Spread::default()
         };
         assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write");
-        view.latest.suspect = view.name(12).map(|id| (id, 3));
+        view.latest.suspect = view.name(12).map(|node| Suspect { node, peers: 3 });
         assert_eq!(text_of(&view), "Round 6: 74 of 100 have the write; n12 suspected by 3");
         view.latest.spread.informed = 100;
         view.latest.spread.converged = true;

@@ -49,34 +49,34 @@ impl Viewer {
         }
         self.latest.now_us = frame.now_us;
         self.latest.spread = frame.spread;
-        self.latest.parts = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);
+        self.latest.partition_sides = frame.groups.iter().max().map_or(1, |last| u32::from(*last) + 1);
         self.latest.fault_symbols = PathSymbols::of(&frame.paths);
         self.latest.end_us = frame.end_us;
-        let mut needs_render = !frame.done.is_empty() || frame.turned_us.is_some();
-        if let Some(course) = frame.course.take() {
-            self.latest.branches = course.branches;
-            self.latest.branch = course.current;
+        let mut needs_render = !frame.applied_operations.is_empty() || frame.restored_us.is_some();
+        if let Some(branch_update) = frame.branch_update.take() {
+            self.latest.branches = branch_update.branches;
+            self.latest.branch = branch_update.current;
             self.latest.log.switch_branch(self.latest.branch, &self.latest.branches);
             self.latest.series = Series::default();
-            self.latest.series.extend(&course.samples, &course.done);
+            self.latest.series.extend(&branch_update.samples, &branch_update.applied_operations);
             needs_render = true;
         }
-        if let Some(turned_us) = frame.turned_us {
-            self.latest.log.on_seek(turned_us);
+        if let Some(restored_us) = frame.restored_us {
+            self.latest.log.on_seek(restored_us);
         }
-        self.latest.series.extend(&frame.samples, &frame.done);
-        if let Some(goal_us) = self.playback.goal_us {
-            self.playback.goal_us = (frame.now_us < goal_us).then_some(goal_us);
-            self.playback.seeking_link &= self.playback.goal_us.is_some();
+        self.latest.series.extend(&frame.samples, &frame.applied_operations);
+        if let Some(target_us) = self.playback.target_us {
+            self.playback.target_us = (frame.now_us < target_us).then_some(target_us);
+            self.playback.seeking_link &= self.playback.target_us.is_some();
         }
         if self.playback.is_autoplay && self.latest.spread.complete_us.is_some()
-            || self.playback.stops_us.is_some_and(|us| us <= self.latest.now_us)
+            || self.playback.pause_at_us.is_some_and(|us| us <= self.latest.now_us)
         {
             self.playback.pause();
             needs_render = true;
         }
-        if frame.refused.is_some() {
-            self.refused = frame.refused.take().map(|why| self.with_name(why));
+        if frame.rejection.is_some() {
+            self.rejection = frame.rejection.take().map(|why| self.with_name(why));
             needs_render = true;
         }
         if let Some(text) = frame.text.take() {
@@ -85,7 +85,7 @@ impl Viewer {
             self.latest.rows = text.rows;
             self.latest.suspect = text.suspect;
             self.latest.writes = text.writes;
-            self.latest.view_data = text.shown;
+            self.latest.view_data = text.view_data;
             let is_unknown = |number| self.latest.writes.iter().all(|write| write.number != number);
             // The worker tracks only recent writes, so deselect the highlighted write once it is no longer
             // reported. Skip this while a shared URL is being restored, because the simulation may not have
@@ -99,9 +99,11 @@ impl Viewer {
                 self.selection.message = Some(MessageRef::Id(line.flight.id));
                 let known =
                     self.selection.message_line.take().filter(|known| known.flight.id == line.flight.id);
-                let known = known.map(|known| known.carried).unwrap_or_default();
-                let carried = if line.carried.is_empty() { known } else { line.carried.clone() };
-                self.selection.message_line = Some(Box::new(MessageLine { carried, ..*line }));
+                let known = known.map(|known| known.carried_writes).unwrap_or_default();
+                let carried =
+                    if line.carried_writes.is_empty() { known } else { line.carried_writes.clone() };
+                self.selection.message_line =
+                    Some(Box::new(MessageLine { carried_writes: carried, ..*line }));
             }
             self.latest.log.take(text.lines, self.latest.now_us);
             needs_render = true;

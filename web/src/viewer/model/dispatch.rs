@@ -26,7 +26,7 @@ impl Viewer {
             }
             ViewAction::StepRound => {
                 self.playback.pause();
-                self.playback.goal_us = Some(self.latest.now_us + self.interval_us());
+                self.playback.target_us = Some(self.latest.now_us + self.interval_us());
             }
             ViewAction::BackRound => self.seek(self.latest.now_us.saturating_sub(self.interval_us())),
             ViewAction::Seek(to_us) => self.seek(to_us),
@@ -69,8 +69,8 @@ impl Viewer {
             }
             ViewAction::Side(side) => self.display.side = side,
             ViewAction::Back => return self.back(),
-            ViewAction::Steps => self.display.steps = !self.display.steps,
-            ViewAction::Beliefs(beliefs) => self.display.beliefs = beliefs,
+            ViewAction::Steps => self.display.shows_step_buttons = !self.display.shows_step_buttons,
+            ViewAction::Beliefs(member_statuses) => self.display.member_statuses = member_statuses,
             ViewAction::Filter(edit) => self.display.filter.edit(edit),
             ViewAction::OnlySelected(only) => {
                 self.display.filter.node = match self.selection.node {
@@ -82,7 +82,7 @@ impl Viewer {
                 self.display.page = page.min(self.pages().saturating_sub(1));
                 return self.request_report();
             }
-            ViewAction::Dismiss => self.refused = None,
+            ViewAction::Dismiss => self.rejection = None,
             ViewAction::Help(open) => self.display.help = open,
             ViewAction::Meter => self.display.meter = !self.display.meter,
         }
@@ -92,14 +92,14 @@ impl Viewer {
     /// Dismisses the error of the previous action. An error that prevented the run from starting stays.
     pub fn dismiss_error(&mut self) {
         if self.latest.run == self.run {
-            self.refused = None;
+            self.rejection = None;
         }
     }
 
     /// Starts playing a new run, skipping ahead to the simulated time `from_us`.
     pub fn play_from(&mut self, from_us: u64) {
         self.playback.playing = self.has_run();
-        self.playback.goal_us = (from_us > 0).then_some(from_us);
+        self.playback.target_us = (from_us > 0).then_some(from_us);
     }
 
     pub(crate) fn seek(&mut self, to_us: u64) {
@@ -107,11 +107,11 @@ impl Viewer {
         self.playback.seek_us = self.has_run().then_some(to_us);
     }
 
-    /// Returns the command for the pending seek, if any. The target is also stored in `goal_us`, because the
+    /// Returns the command for the pending seek, if any. The target is also stored in `target_us`, because the
     /// worker may need further commands to reach it.
     pub fn take_seek(&mut self) -> Option<Command> {
         let to_us = self.playback.seek_us.take()?;
-        self.playback.goal_us = Some(to_us);
+        self.playback.target_us = Some(to_us);
         Some(PlaybackCommand::Seek { to_us }.into())
     }
 

@@ -3,7 +3,7 @@
 use super::log::Log;
 use crate::protocol::paths::PathSymbols;
 use crate::protocol::series::Series;
-use crate::protocol::{Branch, Detail, Mark, Row, Spread, Totals, ViewData, WriteLine};
+use crate::protocol::{Branch, Detail, Mark, Row, Spread, Suspect, Totals, ViewData, WriteLine};
 
 /// The cluster's state at the playback position, and its history.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +28,7 @@ pub struct Latest {
     /// How far the latest write has spread through the cluster.
     pub spread: Spread,
     /// The number of groups into which network partitions have split the cluster.
-    pub parts: u32,
+    pub partition_sides: u32,
     /// The kinds of network fault that the cluster diagram currently shows, so that its legend can explain
     /// them.
     pub fault_symbols: PathSymbols,
@@ -41,7 +41,7 @@ pub struct Latest {
     /// The rows on the visible page of the node table.
     pub rows: Vec<Row>,
     /// The node that the most peers suspect of having failed, and the number of those peers.
-    pub suspect: Option<(rumormill_core::NodeId, u32)>,
+    pub suspect: Option<Suspect>,
     pub log: Log,
     /// The samples and operations that the time bar's chart shows.
     pub series: Series,

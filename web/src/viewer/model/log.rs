@@ -68,7 +68,7 @@ impl Log {
         let branch_log = &mut self.branch_logs[self.branch];
         for (known, new) in [(&mut branch_log.highlights, highlights), (&mut branch_log.others, others)] {
             if branch_log.follows_seek {
-                let again = upto(&new, branch_log.received_us);
+                let again = lines_until(&new, branch_log.received_us);
                 known.retain(|old| !again.iter().any(|new| (new.at_us, &new.text) == (old.at_us, &old.text)));
             }
             replace(known, branch_log.received_us, now_us, new);
@@ -80,8 +80,8 @@ impl Log {
     /// Returns up to `count` log entries that match `filter` and are not later than `now_us`, newest first.
     pub fn newest(&self, filter: &Filter, now_us: u64, count: usize) -> Vec<Line> {
         let Some(branch_log) = self.branch_logs.get(self.branch) else { return Vec::new() };
-        let highlights = upto(&branch_log.highlights, now_us);
-        let others = upto(&branch_log.others, now_us);
+        let highlights = lines_until(&branch_log.highlights, now_us);
+        let others = lines_until(&branch_log.others, now_us);
         if *filter == Filter::default() {
             return merge_repeated(highlights.iter(), count);
         }
@@ -101,13 +101,13 @@ impl Log {
     pub fn has_any(&self, now_us: u64) -> bool {
         self.branch_logs
             .get(self.branch)
-            .is_some_and(|branch_log| !upto(&branch_log.highlights, now_us).is_empty())
+            .is_some_and(|branch_log| !lines_until(&branch_log.highlights, now_us).is_empty())
     }
 }
 
 impl BranchLog {
     fn until(&self, at_us: u64) -> Self {
-        let lines = |lines| upto(lines, at_us).to_vec();
+        let lines = |lines| lines_until(lines, at_us).to_vec();
         Self {
             highlights: lines(&self.highlights),
             others: lines(&self.others),
@@ -117,15 +117,15 @@ impl BranchLog {
     }
 }
 
-fn upto(lines: &[Line], at_us: u64) -> &[Line] {
+fn lines_until(lines: &[Line], at_us: u64) -> &[Line] {
     &lines[..lines.partition_point(|line| line.at_us <= at_us)]
 }
 
 /// Replaces the log entries after `after_us` and up to `until_us` with `new`. If the log overflows,
 /// membership events are dropped first, because their number grows quadratically with the cluster size.
 fn replace(known: &mut Vec<Line>, after_us: u64, until_us: u64, new: Vec<Line>) {
-    let start = upto(known, after_us).len();
-    let end = upto(known, until_us).len().max(start);
+    let start = lines_until(known, after_us).len();
+    let end = lines_until(known, until_us).len().max(start);
     known.splice(start..end, new);
     let mut excess = known.len().saturating_sub(LINES_MAX);
     known.retain(|line| {
@@ -145,7 +145,7 @@ mod tests {
     }
 
     fn words(log: &Log, now_us: u64) -> String {
-        let filter = Filter::showing(&Topic::ALL);
+        let filter = Filter::with_topics(&Topic::ALL);
         log.newest(&filter, now_us, 9).iter().map(|line| line.text.as_str()).collect()
     }
 
@@ -184,8 +184,8 @@ mod tests {
     fn faults_are_kept_over_membership_events() {
         let mut log = Log::default();
         log.take(vec![line(1, Topic::Fault, "crashed")], 1);
-        let beliefs = (0..2 * LINES_MAX).map(|_| line(2, Topic::Member, "b")).collect();
-        log.take(beliefs, 2);
+        let member_statuses = (0..2 * LINES_MAX).map(|_| line(2, Topic::Member, "b")).collect();
+        log.take(member_statuses, 2);
         let mut filter = Filter::default();
         filter.words = "crash".into();
         assert_eq!(log.newest(&filter, 2, 9).len(), 1);

@@ -10,7 +10,7 @@ const FRAMES: usize = 240;
 #[derive(Clone, Debug, Default)]
 pub struct Meter {
     /// The time that the UI has spent on the current animation frame so far, in milliseconds.
-    open_ms: f64,
+    current_frame_ms: f64,
     work_ms: VecDeque<f64>,
     gaps_ms: VecDeque<f64>,
     ticks_ms: VecDeque<f64>,
@@ -33,7 +33,7 @@ pub struct Figures {
 impl Meter {
     /// Adds `ms` milliseconds of UI processing time to the current animation frame.
     pub fn work(&mut self, ms: f64) {
-        self.open_ms += ms;
+        self.current_frame_ms += ms;
     }
 
     /// Records that the worker spent `ms` milliseconds on one command.
@@ -46,7 +46,7 @@ impl Meter {
         if let Some(last_ms) = self.last_ms.replace(now_ms) {
             push(&mut self.gaps_ms, now_ms - last_ms);
         }
-        push(&mut self.work_ms, std::mem::take(&mut self.open_ms));
+        push(&mut self.work_ms, std::mem::take(&mut self.current_frame_ms));
     }
 
     /// Returns statistics for the recent animation frames.

@@ -84,7 +84,7 @@ impl Pace {
 
     /// Returns the actual playback speed as a fraction of the requested speed, if the simulation cannot keep
     /// up.
-    pub fn shortfall(&self) -> Option<f64> {
+    pub fn achieved_speed_ratio(&self) -> Option<f64> {
         (self.speed_ratio > 0.0 && self.speed_ratio < 0.8).then_some(self.speed_ratio)
     }
 
@@ -98,10 +98,10 @@ impl Pace {
 /// Minimum real time for which a message must be on screen for the user to see it move, in microseconds.
 const VISIBLE_US: f64 = 300_000.0;
 
-/// Limits the playback `speed` so that a message that takes `travels_us` to arrive is on screen long enough
+/// Limits the playback `speed` so that a message that takes `transit_us` to arrive is on screen long enough
 /// to see.
-pub fn slow_motion_speed(speed: f64, travels_us: u32) -> f64 {
-    speed.min(f64::from(travels_us.max(1)) / VISIBLE_US)
+pub fn slow_motion_speed(speed: f64, transit_us: u32) -> f64 {
+    speed.min(f64::from(transit_us.max(1)) / VISIBLE_US)
 }
 
 pub fn speed_words(exponent: f64) -> String {
@@ -190,8 +190,8 @@ mod tests {
     fn shortfall_is_reported() {
         let mut pace = Pace::default();
         pace.restart();
-        assert_eq!(pace.shortfall(), None);
+        assert_eq!(pace.achieved_speed_ratio(), None);
         (0..50).for_each(|_| pace.note_reached(0.25));
-        assert!(pace.shortfall().is_some_and(|part| (part - 0.25).abs() < 0.02));
+        assert!(pace.achieved_speed_ratio().is_some_and(|part| (part - 0.25).abs() < 0.02));
     }
 }

@@ -10,9 +10,9 @@ pub struct Playback {
     /// tutorial opens the Lab.
     pub is_autoplay: bool,
     /// The simulated time at which playback pauses automatically, in microseconds.
-    pub stops_us: Option<u64>,
+    pub pause_at_us: Option<u64>,
     /// The simulated time that the worker has yet to reach to complete a seek, or a step of one gossip round.
-    pub goal_us: Option<u64>,
+    pub target_us: Option<u64>,
     /// The simulated time that the user wants to seek to, until that request has been sent to the worker.
     pub seek_us: Option<u64>,
     /// Whether a simulation opened from a shared URL is still seeking to the time stored in that URL.
@@ -35,6 +35,6 @@ impl Playback {
 
     /// Returns `true` if playback is paused and the worker has no time left to reach.
     pub fn is_idle(&self) -> bool {
-        !self.playing && self.goal_us.is_none()
+        !self.playing && self.target_us.is_none()
     }
 }

@@ -10,7 +10,7 @@ impl Viewer {
     /// Selects a node, or clears the selection.
     pub(crate) fn select(&mut self, node: Option<u32>) -> Vec<Command> {
         self.selection.node = node.filter(|node| *node < self.nodes());
-        self.display.beliefs &= self.selection.node.is_some();
+        self.display.member_statuses &= self.selection.node.is_some();
         self.selection.message = None;
         self.selection.message_line = None;
         if self.display.filter.node.is_some() {
@@ -51,7 +51,7 @@ impl Viewer {
             // function requests a report at its end anyway.
             let _ = self.select(view_query.selected);
         }
-        self.display.beliefs = view_query.beliefs && self.selection.node.is_some();
+        self.display.member_statuses = view_query.member_statuses && self.selection.node.is_some();
         self.request_report()
     }
 
@@ -62,7 +62,7 @@ impl Viewer {
             view_kind: Some(self.display.view_kind),
             selected: self.selection.node,
             write: self.selection.write,
-            beliefs: self.display.beliefs,
+            member_statuses: self.display.member_statuses,
             story: None,
         }
     }

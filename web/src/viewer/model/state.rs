@@ -12,7 +12,9 @@ use crate::draw::views::ViewKind;
 use crate::protocol::event_text::{Filter, Line};
 use crate::protocol::recording_summary::{RecordingSummary, format_time};
 use crate::protocol::series::Series;
-use crate::protocol::{Detail, MessageLine, MessageRef, NodeState, Operation, Sent, ViewData};
+use crate::protocol::{
+    Detail, MessageLine, MessageRef, NodeState, Operation, Sent, TimedOperation, ViewData,
+};
 use rumormill_sim::Scenario;
 
 /// Above this node count, a grid is more readable than a ring.
@@ -37,7 +39,7 @@ pub struct Viewer {
     pub display: Display,
     pub latest: Latest,
     /// The error message that explains why the user's last action was rejected.
-    pub refused: Option<String>,
+    pub rejection: Option<String>,
 }
 
 /// A description of the cluster that the worker plays.
@@ -74,10 +76,10 @@ pub struct Display {
     /// The content of the side panel.
     pub side: Side,
     /// Whether the time bar shows the buttons for stepping through events and rounds.
-    pub steps: bool,
+    pub shows_step_buttons: bool,
     /// Whether nodes are drawn with their status in the selected node's member list, instead of their actual
     /// state.
-    pub beliefs: bool,
+    pub member_statuses: bool,
     pub filter: Filter,
     /// The index of the visible page of the node table.
     pub page: u32,
@@ -94,8 +96,8 @@ impl Default for Viewer {
             playback: Playback::default(),
             selection: Selection::default(),
             display: Display { window_us: WINDOWS[1].0, stride: 1, ..Display::default() },
-            latest: Latest { parts: 1, ..Latest::default() },
-            refused: None,
+            latest: Latest { partition_sides: 1, ..Latest::default() },
+            rejection: None,
         }
     }
 }
@@ -106,7 +108,7 @@ impl Viewer {
     pub fn open(&mut self, run: u32, source: Source, view_kind: ViewKind) {
         self.source = Some(source);
         self.run = run;
-        self.refused = None;
+        self.rejection = None;
         self.playback.pause();
         self.playback.zoom = None;
 
@@ -192,13 +194,13 @@ impl Viewer {
     }
 
     /// Returns the operations applied up to the current time.
-    pub(crate) fn done(&self) -> impl Iterator<Item = &Operation> {
+    pub(crate) fn applied_operations(&self) -> impl Iterator<Item = &Operation> {
         self.latest
             .series
             .operations()
             .iter()
-            .filter(|(at_us, _)| *at_us <= self.latest.now_us)
-            .map(|(_, operation)| operation)
+            .filter(|timed| timed.at_us <= self.latest.now_us)
+            .map(|TimedOperation { operation, .. }| operation)
     }
 
     pub fn pages(&self) -> u32 {
@@ -210,7 +212,7 @@ impl Viewer {
             () if !self.has_run() => ClusterStatus::Nothing,
             () if self.latest.run == self.run => ClusterStatus::of(&self.latest.spread),
             // The worker has not reported on this simulation yet, or failed to start it.
-            () if self.refused.is_none() => ClusterStatus::Starting,
+            () if self.rejection.is_none() => ClusterStatus::Starting,
             () => ClusterStatus::Nothing,
         }
     }
@@ -229,7 +231,7 @@ impl Viewer {
             None => (now.messages, now.payload, now.bytes),
         };
         Some(Sent {
-            is_whole: complete_us.is_some(),
+            is_complete: complete_us.is_some(),
             messages: messages.saturating_sub(before.messages),
             payload: payload.saturating_sub(before.payload),
             bytes: bytes.saturating_sub(before.bytes),

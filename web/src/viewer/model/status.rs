@@ -2,7 +2,7 @@
 
 use crate::format::group;
 use crate::protocol::Spread;
-use crate::protocol::paths::paths_cut_words;
+use crate::protocol::paths::blocked_paths_label;
 use crate::ui::Tone;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,11 +33,11 @@ impl ClusterStatus {
         let all = spread.informed == spread.up;
         match spread.since_us {
             _ if spread.up == 0 => Self::AllDown,
-            _ if spread.cut => Self::Partitioned,
+            _ if spread.is_partitioned => Self::Partitioned,
             None => Self::Quiet,
             Some(_) if spread.informed == 0 => Self::Missing,
             Some(_) if all && spread.converged => Self::Converged,
-            Some(_) if !spread.pending && !spread.repairs => Self::Diverged,
+            Some(_) if !spread.pending && !spread.has_anti_entropy => Self::Diverged,
             Some(_) if all => Self::Settling,
             Some(_) => Self::Spreading,
         }
@@ -45,16 +45,16 @@ impl ClusterStatus {
 
     /// Returns the text of the cluster status indicator. Blocked paths between single pairs of nodes do not
     /// count as a partition, so their number is appended to the text.
-    pub fn words(self, spread: &Spread) -> String {
-        let words = self.words_of(spread);
+    pub fn label(self, spread: &Spread) -> String {
+        let words = self.base_label(spread);
         match spread.paths_cut {
             0 => words,
             _ if matches!(self, Self::Nothing | Self::Starting) => words,
-            count => format!("{words}, {}", paths_cut_words(count)),
+            count => format!("{words}, {}", blocked_paths_label(count)),
         }
     }
 
-    fn words_of(self, spread: &Spread) -> String {
+    fn base_label(self, spread: &Spread) -> String {
         let informed = group(u64::from(spread.informed));
         let up = group(u64::from(spread.up));
         match self {
@@ -118,33 +118,41 @@ mod tests {
             informed: 74,
             up: 100,
             pending: true,
-            repairs: true,
+            has_anti_entropy: true,
             ..Spread::default()
         };
         change(&mut spread);
         assert_eq!(ClusterStatus::of(&spread), expected);
-        assert_eq!(expected.words(&spread), words);
+        assert_eq!(expected.label(&spread), words);
     }
 
     #[test]
     fn every_status_has_a_label() {
         check(|_| {}, ClusterStatus::Spreading, "Propagating, 74 of 100");
         check(|s| s.since_us = None, ClusterStatus::Quiet, "No writes yet");
-        check(|s| s.cut = true, ClusterStatus::Partitioned, "Partitioned, 74 of 100 have the write");
+        check(
+            |s| s.is_partitioned = true,
+            ClusterStatus::Partitioned,
+            "Partitioned, 74 of 100 have the write",
+        );
         let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
         check(converged, ClusterStatus::Converged, "Converged, 100 of 100, 1 path blocked");
         check(|s| s.paths_cut = 3, ClusterStatus::Spreading, "Propagating, 74 of 100, 3 paths blocked");
         check(
-            |s| (s.cut, s.paths_cut) = (true, 2),
+            |s| (s.is_partitioned, s.paths_cut) = (true, 2),
             ClusterStatus::Partitioned,
             "Partitioned, 74 of 100 have the write, 2 paths blocked",
         );
         check(|s| (s.informed, s.converged) = (100, true), ClusterStatus::Converged, "Converged, 100 of 100");
         check(|s| s.informed = 100, ClusterStatus::Settling, "Converging, 100 of 100 have the write");
-        check(|s| (s.pending, s.repairs) = (false, false), ClusterStatus::Diverged, "Diverged, 74 of 100");
+        check(
+            |s| (s.pending, s.has_anti_entropy) = (false, false),
+            ClusterStatus::Diverged,
+            "Diverged, 74 of 100",
+        );
         check(|s| s.pending = false, ClusterStatus::Spreading, "Propagating, 74 of 100");
         check(|s| s.informed = 0, ClusterStatus::Missing, "Latest write missing, 0 of 100");
         check(|s| s.up = 0, ClusterStatus::AllDown, "No node is running");
-        assert_eq!(ClusterStatus::Nothing.words(&Spread::default()), "No run");
+        assert_eq!(ClusterStatus::Nothing.label(&Spread::default()), "No run");
     }
 }

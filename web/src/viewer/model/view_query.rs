@@ -13,7 +13,7 @@ pub struct ViewQuery {
     /// `write=`: the number of the write whose propagation is highlighted; `None` for the latest write.
     pub write: Option<u64>,
     /// `beliefs=on`: whether nodes are drawn with their status in the selected node's member list.
-    pub beliefs: bool,
+    pub member_statuses: bool,
     /// `story=`: the tutorial step. If it is set, the step determines the view and the other parameters are
     /// omitted.
     pub story: Option<u8>,
@@ -30,7 +30,7 @@ impl ViewQuery {
             view_kind: value("view").and_then(ViewKind::parse),
             selected: value("sel").and_then(|node| node.parse().ok()),
             write: value("write").and_then(|number| number.parse().ok()),
-            beliefs: value("beliefs") == Some("on"),
+            member_statuses: value("beliefs") == Some("on"),
             story: value("story").and_then(|step| step.parse().ok()),
         }
     }
@@ -51,7 +51,7 @@ impl ViewQuery {
         if let Some(number) = self.write {
             parts.push(["write=", &number.to_string()].concat());
         }
-        if self.beliefs {
+        if self.member_statuses {
             parts.push("beliefs=on".to_owned());
         }
         parts.join("&")
@@ -76,7 +76,7 @@ mod tests {
             view_kind: Some(ViewKind::Matrix),
             selected: Some(1),
             write: Some(3),
-            beliefs: true,
+            member_statuses: true,
             story: None,
         };
         let query = "run=abc&view=matrix&sel=1&write=3&beliefs=on";

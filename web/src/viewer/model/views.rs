@@ -92,7 +92,7 @@ impl Viewer {
             return (0..nodes).collect();
         }
         let Some(selected) = self.selection.node else { return (0..LANES_OF_SOME as u32).collect() };
-        let inside = self.latest.detail.as_ref().and_then(|detail| detail.inside.as_ref());
+        let inside = self.latest.detail.as_ref().and_then(|detail| detail.internals.as_ref());
         let mut lanes = inside.map(|inside| inside.linked.clone()).unwrap_or_default();
         lanes.truncate(LANES_OF_SOME - 1);
         lanes.push(selected);
@@ -103,7 +103,7 @@ impl Viewer {
 
     /// Returns the caption that explains the current visualisation, if it needs one.
     pub fn caption(&self, ring_rows: u32) -> Option<String> {
-        let shows_beliefs = self.display.beliefs
+        let shows_beliefs = self.display.member_statuses
             && !self.display.view_kind.is_matrix()
             && self.display.view_kind != ViewKind::Table;
         if shows_beliefs && let Some(name) = self.selection.node.and_then(|node| self.name(node)) {

@@ -26,7 +26,7 @@ fn zone_of(node: u32, sizes: &[u32]) -> usize {
 impl Viewer {
     /// Returns the current number of nodes in each zone, and the latency between zones in microseconds.
     fn zone_sizes(&self) -> (&[u32], u64) {
-        let set = self.done().filter_map(|operation| match operation {
+        let set = self.applied_operations().filter_map(|operation| match operation {
             Operation::Zones { sizes, latency_us } => Some((sizes.as_slice(), *latency_us)),
             _ => None,
         });
@@ -51,7 +51,7 @@ impl Viewer {
             }
         };
         let mut moves = vec![(0, 0); zones.len()];
-        for operation in self.done().chain(moving) {
+        for operation in self.applied_operations().chain(moving) {
             if let Operation::Move { node, away_us, degrees } = *operation
                 && let Some(last) = moves.get_mut(node as usize)
             {

@@ -77,8 +77,8 @@ pub(crate) fn peer_views(peer_views: &[StatusGroup]) -> Html {
 
 /// Renders one membership status, the number of nodes that report it, and the first few of their names.
 fn status_group(peer_view: &StatusGroup) -> Html {
-    let unnamed = peer_view.count.saturating_sub(peer_view.who.len() as u32);
-    let names = peer_view.who.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+    let unnamed = peer_view.count.saturating_sub(peer_view.names.len() as u32);
+    let names = peer_view.names.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
     let names = match unnamed {
         0 => names,
         more => format!("{names} and {more} more"),

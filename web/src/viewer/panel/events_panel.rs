@@ -1,7 +1,7 @@
 //! The panel that lists the events of a simulation or recording up to the playback position.
 
-use crate::protocol::event_text::Topic;
-use crate::ui::events::{EventList, SHOWN_MAX, row, switch};
+use crate::protocol::event_text::{MessageId, Topic};
+use crate::ui::events::{EventList, Placeholder, SHOWN_MAX, row, switch};
 use crate::viewer::model::action::ViewAction;
 use crate::viewer::model::state::Viewer;
 use crate::viewer::panel::navigation::back;
@@ -9,9 +9,9 @@ use yew::prelude::*;
 
 pub fn events(view: &Viewer, on: &Callback<ViewAction>) -> Html {
     let rows = view.shown_lines(SHOWN_MAX).into_iter().map(|line| {
-        let inspect = line
-            .message
-            .map(|(from, number)| on.reform(move |_| ViewAction::MessageOf(from.clone(), number)));
+        let inspect = line.message.map(|MessageId { from, number }| {
+            on.reform(move |_| ViewAction::MessageOf(from.clone(), number))
+        });
         row(line.number, line.topic.as_str(), view.time(line.at_us), line.text, inspect)
     });
     let is_only = view.display.filter.node.is_some();
@@ -28,7 +28,7 @@ pub fn events(view: &Viewer, on: &Callback<ViewAction>) -> Html {
         actions: back(on),
         notes: html! { <p class="field-hint">{ "The list has a size limit, and drops membership events first." }</p> },
         rows: rows.collect(),
-        empty: (!view.latest.log.has_any(view.latest.now_us)).then_some(("No events yet", "Press Play, or step through the events.")),
+        empty: (!view.latest.log.has_any(view.latest.now_us)).then_some(Placeholder { title: "No events yet", hint: "Press Play, or step through the events." }),
     }
     .html()
 }

@@ -29,7 +29,7 @@ pub fn help(
                 <p>{ introduction }</p>
             }
             { legend(true, true) }
-            { path_legend(PathSymbols { cut: true, slow: true, parts: true, border: true }) }
+            { path_legend(PathSymbols { cut: true, slow: true, partition_circles: true, border: true }) }
             <h3>{ "Keyboard shortcuts" }</h3>
             { key_list(&HELP) }
             { (source.shortcuts)() }

@@ -1,8 +1,9 @@
 //! The node inspector: actions, store, membership view, rate limiter and links.
 
-use crate::format::{after, bytes, group, hops as hop_count, seconds};
+use crate::format::{bytes, delay, group, hops as hop_count, seconds};
 use crate::protocol::{
-    Arrival, Detail, EntryLine, Hop, MEMBERS_SHOWN_MAX, MemberLine, MessageLine, NodeInternals,
+    Arrival, CarriedWrite, Detail, EntryLine, Hop, HopMessage, MEMBERS_SHOWN_MAX, MemberLine, MessageLine,
+    NodeInternals,
 };
 use crate::ui::{Badge, Check, Column, Empty, Fact, Panel, Table, Tone, close, fact_list};
 use crate::viewer::model::action::ViewAction;
@@ -30,12 +31,12 @@ pub fn inspector(view: &Viewer, node: u32, actions: Html, on: &Callback<ViewActi
                 { actions }
                 { faults(detail) }
                 { write_status(view, detail) }
-                if let (true, Some(inside)) = (recorded, &detail.inside) {
+                if let (true, Some(inside)) = (recorded, &detail.internals) {
                     { recorded_details(inside, members(view, detail, inside, on)) }
                 } else if recorded {
                     <Empty title="Not recorded">{ "The file has no events from this node up to this time. Its state is inferred \
                         from other nodes' events." }</Empty>
-                } else if let Some(inside) = &detail.inside {
+                } else if let Some(inside) = &detail.internals {
                     { internals(view, on, detail, inside) }
                 } else {
                     <Empty title="Not running">{ "Restart the node to rejoin the cluster." }</Empty>
@@ -48,7 +49,7 @@ pub fn inspector(view: &Viewer, node: u32, actions: Html, on: &Callback<ViewActi
 
 /// Renders the faults injected into a node's process, clock and network paths, if any.
 fn faults(detail: &Detail) -> Html {
-    let facts = detail.trouble.facts();
+    let facts = detail.faults.facts();
     if facts.is_empty() {
         return Html::default();
     }
@@ -65,7 +66,7 @@ fn write_status(view: &Viewer, detail: &Detail) -> Html {
     html! {
         <div class="knowledge">
             <p class="field-hint" data-testid="node-write-state">{ describe_write(detail, view) }</p>
-            if let Some(why) = &detail.why {
+            if let Some(why) = &detail.missing_reason {
                 <p class="why" data-testid="why"><b>{ "Cause: " }</b>{ &why.because }</p>
                 <p class="why" data-testid="why-next"><b>{ "Delivery: " }</b>{ &why.next }</p>
             }
@@ -81,8 +82,9 @@ fn write_status(view: &Viewer, detail: &Detail) -> Html {
 
 /// Describes one hop of a write's route: its sender, receiver and time, and why the message was sent.
 fn hop_words(hop: &Hop, view: &Viewer) -> String {
-    let how =
-        hop.by.map_or_else(String::new, |(kind, cause)| format!(": {kind}, because {}", cause.as_str()));
+    let how = hop.message.map_or_else(String::new, |HopMessage { kind, cause }| {
+        format!(": {kind}, because {}", cause.as_str())
+    });
     format!("{} → {}, {}{how}", view.display_name(hop.from), view.display_name(hop.to), view.time(hop.at_us))
 }
 
@@ -91,7 +93,7 @@ pub(crate) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
     if !line.flight.payload {
         return html! { <p class="field-hint">{ "No payload. Messages of this kind carry only requests, responses or membership updates." }</p> };
     }
-    if line.carried.is_empty() {
+    if line.carried_writes.is_empty() {
         let words = match line.writes {
             count if recorded => {
                 format!("Writes: {}. Recordings do not contain values.", group(u64::from(count)))
@@ -102,10 +104,10 @@ pub(crate) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
         };
         return html! { <p class="field-hint" data-testid="carried">{ words }</p> };
     }
-    let more = line.writes.saturating_sub(line.carried.len() as u32);
+    let more = line.writes.saturating_sub(line.carried_writes.len() as u32);
     html! {
         <ul class="carried" data-testid="carried">
-            { for line.carried.iter().map(|(key, what)| html! { <li><b>{ key }</b>{ " " }<span class="mono">{ what }</span></li> }) }
+            { for line.carried_writes.iter().map(|CarriedWrite { key, description: what }| html! { <li><b>{ key }</b>{ " " }<span class="mono">{ what }</span></li> }) }
             if more > 0 {
                 <li class="muted">{ format!("and {more} more, including superseded writes") }</li>
             }
@@ -118,8 +120,8 @@ pub(crate) fn carried_words(line: &MessageLine, recorded: bool) -> Html {
 fn describe_write(detail: &Detail, view: &Viewer) -> String {
     let since_us = view.written_us();
     let recorded = view.is_recording();
-    let is_covered = !recorded || detail.inside.is_some();
-    match (detail.learned, since_us) {
+    let is_covered = !recorded || detail.internals.is_some();
+    match (detail.arrival, since_us) {
         (Some(Arrival { hops: 0, .. }), Some(_)) if recorded && detail.node != view.writer() => {
             "Loaded the write from disk.".to_owned()
         }
@@ -131,9 +133,9 @@ fn describe_write(detail: &Detail, view: &Viewer) -> String {
             "Not known to have the write.".to_owned()
         }
         (Some(Arrival { at_us, hops }), Some(since)) => {
-            format!("Received the write {} over {}.", after(at_us.saturating_sub(since)), hop_count(hops))
+            format!("Received the write {} over {}.", delay(at_us.saturating_sub(since)), hop_count(hops))
         }
-        (None, Some(_)) if detail.inside.is_some() => "Has not received the write yet.".to_owned(),
+        (None, Some(_)) if detail.internals.is_some() => "Has not received the write yet.".to_owned(),
         (None, Some(_)) => "Only running nodes count as having the write.".to_owned(),
         (_, None) => format!("{}.", no_write(recorded)),
     }
@@ -159,13 +161,13 @@ fn internals(view: &Viewer, on: &Callback<ViewAction>, detail: &Detail, inside: 
 }
 
 fn members(view: &Viewer, detail: &Detail, inside: &NodeInternals, on: &Callback<ViewAction>) -> Html {
-    let total: u32 = inside.believed.iter().sum();
+    let total: u32 = inside.status_counts.iter().sum();
     let shown = inside.members.len();
     html! {
         <section aria-label="Members">
             <h3>{ "Members" }
                 <span class="muted num" data-testid="believed">{ believed_words(inside) }</span></h3>
-            <Check label="Colour all views by this member list" id="beliefs" checked={view.display.beliefs} onchange={on.reform(ViewAction::Beliefs)} />
+            <Check label="Colour all views by this member list" id="beliefs" checked={view.display.member_statuses} onchange={on.reform(ViewAction::Beliefs)} />
             <div class="table-frame members-frame" tabindex="0" role="region" aria-label="Member list">
                 <Table caption={format!("Members as seen by {}", detail.id)} testid="members"
                     columns={vec![Column::text("Node"), Column::text("Status"), Column::text("Link")]}>
@@ -205,8 +207,8 @@ fn store(inside: &NodeInternals) -> Html {
                 columns={vec![Column::text("Key"), Column::text("Value"), Column::text("Writer")]}>
                 { for inside.entries.iter().map(row) }
             </Table>
-            if inside.entries_unseen > 0 {
-                <p class="field-hint">{ format!("and {} more", inside.entries_unseen) }</p>
+            if inside.entries_omitted > 0 {
+                <p class="field-hint">{ format!("and {} more", inside.entries_omitted) }</p>
             }
         </>
     }
@@ -221,7 +223,7 @@ fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
         Status::Leaving => (Tone::Still, "leaving"),
         Status::Left => (Tone::Still, "left"),
     };
-    let link = match (member.id == *own, member.linked, member.silent_us) {
+    let link = match (member.id == *own, member.linked, member.unanswered_us) {
         (true, ..) => "this node".to_owned(),
         (_, _, Some(us)) => format!("no response for {}", seconds(us)),
         (_, true, None) => "linked".to_owned(),
@@ -238,7 +240,7 @@ fn member_row(member: &MemberLine, own: &rumormill_core::NodeId) -> Html {
 
 fn believed_words(inside: &NodeInternals) -> String {
     let names = ["alive", "joining", "suspect", "down", "leaving", "left"];
-    let parts = inside.believed.iter().zip(names).filter(|(count, _)| **count > 0);
+    let parts = inside.status_counts.iter().zip(names).filter(|(count, _)| **count > 0);
     parts.map(|(count, name)| format!("{} {name}", group(u64::from(*count)))).collect::<Vec<_>>().join(", ")
 }
 

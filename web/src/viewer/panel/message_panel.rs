@@ -26,7 +26,7 @@ pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewA
     };
     let flight = &line.flight;
     let is_in_transit =
-        line.fate.is_none() && flight.sent_us + u64::from(flight.travels_us) > view.latest.now_us;
+        line.fate.is_none() && flight.sent_us + u64::from(flight.transit_us) > view.latest.now_us;
     let end = |node| Some((view.display_name(node), on.reform(move |()| ViewAction::Select(Some(node)))));
     let facts = vec![
         ("Sent", seconds(flight.sent_us)),
@@ -56,7 +56,7 @@ pub fn message(view: &Viewer, on_drop: Option<Callback<()>>, on: &Callback<ViewA
 
 /// Describes a message's delivery status at `now_us`.
 fn fate(line: &MessageLine, now_us: u64) -> String {
-    let arrives_us = line.flight.sent_us + u64::from(line.flight.travels_us);
+    let arrives_us = line.flight.sent_us + u64::from(line.flight.transit_us);
     match line.fate {
         Some(Fate::Loss) => "lost: packet loss".to_owned(),
         Some(Fate::Cut) => "lost: partition".to_owned(),
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn delivery_status_is_described() {
         let flight =
-            Flight { from: 0, to: 1, sent_us: 1_000, travels_us: 9_000, payload: true, lost: false, id: 3 };
+            Flight { from: 0, to: 1, sent_us: 1_000, transit_us: 9_000, payload: true, lost: false, id: 3 };
         let kind = MessageKind::Rumor;
         let cause = Cause::Tree;
         let mut line = MessageLine {
@@ -85,7 +85,7 @@ mod tests {
             cause,
             number: 1,
             bytes: 9,
-            carried: Vec::new(),
+            carried_writes: Vec::new(),
             writes: 0,
             fate: None,
         };

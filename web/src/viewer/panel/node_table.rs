@@ -43,8 +43,8 @@ pub fn node_table(view: &Viewer, actions: Option<&RowActions>, on: &Callback<Vie
         .latest
         .detail
         .as_ref()
-        .filter(|detail| view.display.beliefs && Some(detail.node) == view.selection.node);
-    let believer = detail.and_then(|detail| Some((&detail.id, &detail.inside.as_ref()?.beliefs)));
+        .filter(|detail| view.display.member_statuses && Some(detail.node) == view.selection.node);
+    let believer = detail.and_then(|detail| Some((&detail.id, &detail.internals.as_ref()?.member_statuses)));
     let on_page = |to: u32| on.reform(move |()| ViewAction::Page(to));
     let mut columns = vec![Column::text("Node")];
     columns.extend(believer.map(|(name, _)| Column::text(format!("As seen by {name}"))));
@@ -74,9 +74,9 @@ pub fn node_table(view: &Viewer, actions: Option<&RowActions>, on: &Callback<Vie
                 <Table caption="All nodes" testid="node-table" {columns}>
                     { for view.latest.rows.iter().map(|row| {
                         let selected = view.selection.node == Some(row.node);
-                        let believed = believer.map(|(_, beliefs)| beliefs.get(row.node as usize).copied().flatten());
+                        let observed_status = believer.map(|(_, member_statuses)| member_statuses.get(row.node as usize).copied().flatten());
                         html! {
-                            <NodeRow key={row.node} row={row.clone()} {selected} {believed} actions={actions.cloned()} on={on.clone()} />
+                            <NodeRow key={row.node} row={row.clone()} {selected} {observed_status} actions={actions.cloned()} on={on.clone()} />
                         }
                     }) }
                 </Table>
@@ -91,7 +91,7 @@ struct NodeRowProps {
     selected: bool,
     /// This node's status in the selected node's member list. The outer `Option` is `None` if that column is
     /// hidden, and the inner one if the member is unknown.
-    believed: Option<Option<Status>>,
+    observed_status: Option<Option<Status>>,
     actions: Option<RowActions>,
     on: Callback<ViewAction>,
 }
@@ -108,8 +108,8 @@ fn NodeRow(props: &NodeRowProps) -> Html {
                 <button type="button" class="button button-quiet" title="Inspect" data-testid={format!("select-{node}")}
                     onclick={props.on.reform(move |_: MouseEvent| ViewAction::Select(Some(node)))}>{ row.id.as_str() }</button>
             </td>
-            if let Some(believed) = props.believed {
-                <td data-testid={format!("believed-{node}")}>{ belief_cell(believed) }</td>
+            if let Some(observed_status) = props.observed_status {
+                <td data-testid={format!("observed_status-{node}")}>{ belief_cell(observed_status) }</td>
             }
             { for NODE_FIELDS.iter().filter_map(|field| field.cell(row)) }
             if let Some(actions) = &props.actions {

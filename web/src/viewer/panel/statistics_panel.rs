@@ -20,7 +20,7 @@ pub fn figures(view: &Viewer, theory: Option<&TheoryLine>, sweep: Html, on: &Cal
                         trace every message." }</p>
                 } else if let Some(sent) = view.write_cost() {
                     <section aria-label="Latest write">
-                        <h3>{ if sent.is_whole { "Cost of the latest write" } else { "Since the latest write" } }</h3>
+                        <h3>{ if sent.is_complete { "Cost of the latest write" } else { "Since the latest write" } }</h3>
                         <p class="field-hint" data-testid="of-change">{ sent_words(&sent) }</p>
                         <p class="field-hint">{ "Payload messages can carry writes. The others are probes, acknowledgements and digests." }</p>
                     </section>

@@ -3,7 +3,7 @@
 
 use crate::browser::element;
 use crate::draw::hover::Hover;
-use crate::format::{after, group, hops, zone};
+use crate::format::{delay, group, hops, zone};
 use crate::protocol::Spread;
 use crate::ui::time_bar::{PlayButton, Step, StepButton, StepControl, TimeBar, mark, slider};
 use crate::ui::{ButtonKind, IconName};
@@ -30,14 +30,14 @@ pub struct TimeBarSlots {
     pub on_fork: Option<Callback<()>>,
 }
 
-/// Renders the time bar. If the simulation cannot keep up, `shortfall` is the actual playback speed as a
+/// Renders the time bar. If the simulation cannot keep up, `achieved_speed_ratio` is the actual playback speed as a
 /// fraction of the requested speed.
 pub fn time_bar(
     view: &Viewer,
     chart: &NodeRef,
     overlay: &Overlay,
     slots: TimeBarSlots,
-    shortfall: Option<f64>,
+    achieved_speed_ratio: Option<f64>,
     on: &Callback<ViewAction>,
 ) -> Html {
     let theory = overlay.chart_theory().map(|theory| theory.summary.as_str());
@@ -74,7 +74,7 @@ pub fn time_bar(
         play: PlayButton { label, icon, kind },
         on_play: on.reform(|()| ViewAction::PlayPause),
         clock: html! { <><span class="sr-only">{ "Time " }</span>{ view.time(view.latest.now_us) }{ zone }</> },
-        shows_steps: view.display.steps,
+        shows_steps: view.display.shows_step_buttons,
         on_show_steps: on.reform(|()| ViewAction::Steps),
         can_go_back: view.latest.now_us > 0,
         can_go_on: true,
@@ -89,7 +89,7 @@ pub fn time_bar(
         controls: Html::from_iter([
             zoom.unwrap_or_default(),
             coverage,
-            speed(view.playback.speed, if view.playback.playing { shortfall } else { None }, on),
+            speed(view.playback.speed, if view.playback.playing { achieved_speed_ratio } else { None }, on),
         ]),
     }
     .html()
@@ -103,7 +103,7 @@ fn chart_with_slider(
     values: Callback<f64, String>,
     on: &Callback<ViewAction>,
 ) -> Html {
-    let shown_us = view.playback.seek_us.or(view.playback.goal_us).unwrap_or(view.latest.now_us);
+    let shown_us = view.playback.seek_us.or(view.playback.target_us).unwrap_or(view.latest.now_us);
     let range = view.range();
     let theory = theory.map(|theory| format!(" Theory: {theory}.")).unwrap_or_default();
     let label =
@@ -136,7 +136,7 @@ fn coverage(spread: &Spread) -> String {
     match (spread.since_us, spread.complete_us) {
         (None, _) => "no writes".to_owned(),
         (Some(since), Some(complete)) => {
-            let took = after(complete.saturating_sub(since));
+            let took = delay(complete.saturating_sub(since));
             if spread.hops == 0 {
                 format!("all, {took}")
             } else {
@@ -149,11 +149,11 @@ fn coverage(spread: &Spread) -> String {
     }
 }
 
-fn speed(speed: f64, shortfall: Option<f64>, on: &Callback<ViewAction>) -> Html {
+fn speed(speed: f64, achieved_speed_ratio: Option<f64>, on: &Callback<ViewAction>) -> Html {
     let words = speed_words(speed);
     let oninput =
         on.reform(move |event: InputEvent| ViewAction::Speed(element::number(&event).unwrap_or(speed)));
-    let behind = shortfall.map(|part| format!("actual: {:.0}%", part * 100.0));
+    let behind = achieved_speed_ratio.map(|part| format!("actual: {:.0}%", part * 100.0));
     html! {
         <div class="speed">
             <label for="speed">{ "Speed" }</label>

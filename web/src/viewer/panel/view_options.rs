@@ -49,7 +49,7 @@ pub(crate) fn track_selector(
     choices: Vec<(String, String)>,
     onchange: Callback<String>,
 ) -> Html {
-    let options: Vec<_> = choices.into_iter().map(|(value, words)| (value.into(), words.into())).collect();
+    let options: Vec<_> = choices.into_iter().map(|(value, words)| Choice::new(value, words)).collect();
     html! {
         <label class={classes!("by-write", name)}>
             <span class="muted">{ "Track" }</span>

@@ -27,18 +27,40 @@ pub struct Canvases {
     chart_painter: Painter,
     pub figure: Figure,
     /// The `Move` operation to apply when the user releases the node that is being dragged.
-    pub moving: Option<Operation>,
+    pub pending_move: Option<Operation>,
     whole_names: Vec<String>,
     /// The node names, shortened to fit as labels.
     names: Vec<String>,
     lanes: Vec<u32>,
     // Each of the following fields stores the inputs from which some cached data or a canvas was last built.
     // That data or canvas is rebuilt only if its inputs change.
-    names_of: Option<(u32, usize)>,
-    figure_of: Option<(ViewKind, u64)>,
-    backdrop_of: Option<(Vec<u8>, Vec<Path>, bool)>,
-    front_of: Option<FrontKey>,
-    chart_of: Option<ChartKey>,
+    names_key: Option<NamesKey>,
+    figure_key: Option<FigureKey>,
+    backdrop_key: Option<BackdropKey>,
+    foreground_key: Option<FrontKey>,
+    chart_key: Option<ChartKey>,
+}
+
+/// The inputs of the painted background.
+#[derive(Clone, Debug, PartialEq)]
+struct BackdropKey {
+    groups: Vec<u8>,
+    paths: Vec<Path>,
+    is_dark: bool,
+}
+
+/// The inputs of the cached layout.
+#[derive(Clone, Debug, PartialEq)]
+struct FigureKey {
+    view_kind: ViewKind,
+    revision: u64,
+}
+
+/// The inputs of the cached node names.
+#[derive(Clone, Debug, PartialEq)]
+struct NamesKey {
+    run: u32,
+    nodes: usize,
 }
 
 type FrontKey = (u32, u64, u64, Option<u32>, bool, bool, bool);
@@ -105,21 +127,24 @@ impl Canvases {
     pub fn paint(&mut self, view: &Viewer, frame: &Frame, paint_options: &PaintOptions<'_>) {
         self.lay_out(view, frame, paint_options);
         let PaintOptions { shown_us, revision, is_dark, reduced_motion, .. } = *paint_options;
-        if renew(&mut self.backdrop_of, (frame.groups.clone(), frame.paths.clone(), is_dark)) {
+        if update_cache_key(
+            &mut self.backdrop_key,
+            BackdropKey { groups: frame.groups.clone(), paths: frame.paths.clone(), is_dark },
+        ) {
             let mut layers = self.figure.layers();
             if view.display.view_kind.has_positions() {
                 layers.extend(partitions::layers(&self.figure.layout, frame));
             }
             self.painters[0].paint(layers, is_dark);
         }
-        if renew(
-            &mut self.front_of,
+        if update_cache_key(
+            &mut self.foreground_key,
             (
                 frame.run,
                 shown_us,
                 revision,
                 view.selection.node,
-                view.display.beliefs,
+                view.display.member_statuses,
                 is_dark,
                 reduced_motion,
             ),
@@ -145,24 +170,24 @@ impl Canvases {
     /// `revision` changes, not on every animation frame.
     fn lay_out(&mut self, view: &Viewer, frame: &Frame, paint_options: &PaintOptions<'_>) {
         if self.painters.each_mut().map(Painter::fit).contains(&true) {
-            self.figure_of = None;
-            self.backdrop_of = None;
-            self.front_of = None;
+            self.figure_key = None;
+            self.backdrop_key = None;
+            self.foreground_key = None;
         }
-        if renew(&mut self.names_of, (frame.run, frame.marks.len())) {
+        if update_cache_key(&mut self.names_key, NamesKey { run: frame.run, nodes: frame.marks.len() }) {
             self.whole_names = (0..frame.marks.len() as u32).map(|node| view.display_name(node)).collect();
-            self.names = labels::cut(&self.whole_names, labels::CHARS_MAX);
-            self.figure_of = None;
+            self.names = labels::shorten(&self.whole_names, labels::CHARS_MAX);
+            self.figure_key = None;
         }
         let view_kind = view.view_kind_shown();
         if view_kind == ViewKind::Sequence {
             self.lanes = view.lanes();
         }
-        if renew(&mut self.figure_of, (view_kind, paint_options.revision)) {
-            let cluster = input::cluster(view, frame, &self.whole_names, self.moving.as_ref());
+        if update_cache_key(&mut self.figure_key, FigureKey { view_kind, revision: paint_options.revision }) {
+            let cluster = input::cluster(view, frame, &self.whole_names, self.pending_move.as_ref());
             if self.figure.update(view_kind, cluster, self.painters[0].size()) {
-                self.backdrop_of = None;
-                self.front_of = None;
+                self.backdrop_key = None;
+                self.foreground_key = None;
             }
         }
     }
@@ -171,7 +196,7 @@ impl Canvases {
         let mut scene = input::scene(
             &self.figure.layout,
             frame,
-            beliefs(view),
+            member_statuses(view),
             paint_options.reduced_motion,
             paint_options.shown_us,
         );
@@ -181,7 +206,7 @@ impl Canvases {
             view.latest.detail.as_ref().filter(|detail| Some(detail.node) == view.selection.node)
         {
             scene.path = detail.path.iter().map(|hop| (hop.from, hop.to)).collect();
-            scene.linked = detail.inside.as_ref().map(|inside| inside.linked.clone()).unwrap_or_default();
+            scene.linked = detail.internals.as_ref().map(|inside| inside.linked.clone()).unwrap_or_default();
         }
         scene
     }
@@ -209,11 +234,11 @@ impl Canvases {
         let diagram = lanes::diagram(&lanes::Subject {
             lanes: &self.lanes,
             names: &self.names,
-            learned,
+            arrivals_us: learned,
             frame,
             operations: view.latest.series.operations(),
             now_us: paint_options.shown_us,
-            beliefs: beliefs(view),
+            member_statuses: member_statuses(view),
         });
         Diagram {
             window_us: view.display.window_us,
@@ -229,7 +254,7 @@ impl Canvases {
     /// animation frame.
     fn paint_chart(&mut self, view: &Viewer, paint_options: &PaintOptions<'_>) {
         let samples = view.latest.series.samples().last().map_or(0, |sample| sample.at_us / 50_000) as usize;
-        let chart_of = (
+        let chart_key = (
             view.run,
             paint_options.shown_us / 50_000,
             samples,
@@ -238,7 +263,7 @@ impl Canvases {
             paint_options.is_dark,
             paint_options.band.map_or(0, |band| band.runs),
         );
-        if !(self.chart_painter.fit() | renew(&mut self.chart_of, chart_of)) {
+        if !(self.chart_painter.fit() | update_cache_key(&mut self.chart_key, chart_key)) {
             return;
         }
         let (width, height) = self.chart_painter.size();
@@ -254,16 +279,16 @@ impl Canvases {
 
 /// Returns each node's status in the selected node's member list, if the user has chosen to see those
 /// statuses instead of the actual states.
-fn beliefs(view: &Viewer) -> Option<&[Option<rumormill_core::Status>]> {
+fn member_statuses(view: &Viewer) -> Option<&[Option<rumormill_core::Status>]> {
     let detail = view
         .latest
         .detail
         .as_ref()
-        .filter(|detail| view.display.beliefs && Some(detail.node) == view.selection.node)?;
-    Some(detail.inside.as_ref()?.beliefs.as_slice())
+        .filter(|detail| view.display.member_statuses && Some(detail.node) == view.selection.node)?;
+    Some(detail.internals.as_ref()?.member_statuses.as_slice())
 }
 
 /// Stores a new cache `key`, and returns `true` if it differs from the stored one.
-fn renew<K: PartialEq>(last: &mut Option<K>, key: K) -> bool {
+fn update_cache_key<K: PartialEq>(last: &mut Option<K>, key: K) -> bool {
     last.replace(key) != *last
 }

@@ -8,6 +8,7 @@ use crate::draw::line_chart::{percent, value_at};
 use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
 use crate::format::group;
 use crate::protocol::Sample;
+use crate::protocol::TimedOperation;
 use crate::protocol::operation::{is_fault, name};
 use crate::protocol::recording_summary::{Incident, format_time};
 use crate::protocol::series::Series;
@@ -134,7 +135,7 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     // The last sample before the visible range gives the value at its left edge.
     let first = samples.partition_point(|sample| sample.at_us <= plot.start_us).saturating_sub(1);
     let shown = samples[first..].iter().take_while(|sample| sample.at_us <= end_us);
-    let mut values: Vec<_> = shown.map(|sample| (sample.at_us, part(sample))).collect();
+    let mut values: Vec<_> = shown.map(|sample| (sample.at_us, informed_fraction(sample))).collect();
     // Extend the curve with the current value, because more nodes may have received the write since the last
     // sample.
     let part_now = if chart.range.contains(chart.now_us) { chart.part_now } else { None };
@@ -145,7 +146,7 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
         time_labels(&plot, chart.epoch_us),
         words(
             Anchor::End,
-            [0.0, 1.0].map(|part| (plot.at(0, part).beside(0.0, -7.0), percent(part))).to_vec(),
+            [0.0, 1.0].map(|part| (plot.at(0, part).offset_by_angle(0.0, -7.0), percent(part))).to_vec(),
         ),
         layer(Color::Band, 0.2, Ink::Fill, Shapes::Area(area_between(high, &low))),
         layer(Color::Band, 0.6, Ink::Stroke(1.0), Shapes::Path(median)),
@@ -175,22 +176,22 @@ fn time_labels(plot: &Plot, epoch_us: Option<u64>) -> Layer {
     )
 }
 
-fn part(sample: &Sample) -> f32 {
+fn informed_fraction(sample: &Sample) -> f32 {
     if sample.up == 0 { 0.0 } else { sample.informed as f32 / sample.up as f32 }
 }
 
 /// Draws a line for each operation, labelled if there is space.
 fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     let display_name = |node: u32| chart.names.get(node as usize).cloned().unwrap_or_default();
-    let shown = || chart.series.operations().iter().filter(|(at_us, _)| chart.range.contains(*at_us));
+    let shown = || chart.series.operations().iter().filter(|timed| chart.range.contains(timed.at_us));
     let line = |wanted: bool| -> Vec<(Point, Point)> {
-        let of = shown().filter(|(_, operation)| is_fault(operation) == wanted);
-        of.map(|(at_us, _)| plot.span(*at_us, *at_us)).collect()
+        let of = shown().filter(|TimedOperation { operation, .. }| is_fault(operation) == wanted);
+        of.map(|timed| plot.span(timed.at_us, timed.at_us)).collect()
     };
     let mut names: Vec<(Point, String)> = Vec::new();
     let mut free_from = f32::NEG_INFINITY;
-    for together in chart.series.operations().chunk_by(|a, b| a.0 == b.0) {
-        let (at_us, operation) = &together[0];
+    for together in chart.series.operations().chunk_by(|a, b| a.at_us == b.at_us) {
+        let TimedOperation { at_us, operation } = &together[0];
         let more = match together.len() - 1 {
             0 => String::new(),
             more => format!(" and {}", crate::format::counted(more, "more action", "more actions")),

@@ -1,5 +1,5 @@
 use super::*;
-use crate::protocol::Operation;
+use crate::protocol::{Operation, TimedOperation};
 
 fn series(points: &[(u64, u32)], operations: &[(u64, Operation)]) -> Series {
     let mut series = Series::default();
@@ -10,8 +10,10 @@ fn series(points: &[(u64, u32)], operations: &[(u64, Operation)]) -> Series {
         messages: at_ms,
         ..Sample::default()
     };
-    let operations: Vec<_> =
-        operations.iter().map(|(at_ms, operation)| (at_ms * 1_000, operation.clone())).collect();
+    let operations: Vec<_> = operations
+        .iter()
+        .map(|(at_ms, operation)| TimedOperation::new(at_ms * 1_000, operation.clone()))
+        .collect();
     series.extend(&points.iter().map(sample).collect::<Vec<_>>(), &operations);
     series
 }
@@ -53,7 +55,8 @@ fn words(layers: &[Layer]) -> Vec<String> {
 fn coverage_rises_in_steps_to_full() {
     let series = series(&[(0, 0), (1_000, 5), (2_000, 10)], &[]);
     let line = path(&layers(&chart(&series, 3_000)), Color::Fresh).expect("the line is drawn");
-    assert!(line.is_sorted_by(|a, b| a.x <= b.x && a.y >= b.y));
+    assert!(line.is_sorted_by(|a, b| a.x <= b.x));
+    assert!(line.is_sorted_by(|a, b| a.y >= b.y));
     assert!(line.windows(2).all(|pair| pair[0].x == pair[1].x || pair[0].y == pair[1].y), "steps only");
     assert_eq!(line.last().map(|point| point.y), Some(TOP));
 }
@@ -141,15 +144,20 @@ fn tooltip_shows_values_and_nearby_incidents() {
 
 #[test]
 fn a_cluster_without_nodes_has_no_coverage() {
-    assert_eq!(part(&Sample::default()), 0.0);
+    assert_eq!(informed_fraction(&Sample::default()), 0.0);
 }
 
 #[test]
 fn band_starts_at_write_below_line() {
     let series = series(&[(0, 0), (1_000, 1), (2_000, 10)], &[]);
     let points = (0..=10u64).map(|n| (n * 100_000, [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0]));
-    let band =
-        Band { points: points.collect(), runs: 9, reached: 9, took_us: None, worst_run: Default::default() };
+    let band = Band {
+        points: points.collect(),
+        runs: 9,
+        complete_runs: 9,
+        took_us: None,
+        worst_run: Default::default(),
+    };
     let chart = Chart { since_us: Some(1_000_000), band: Some(&band), ..chart(&series, 2_000) };
     let layers = layers(&chart);
     let area =
@@ -158,7 +166,8 @@ fn band_starts_at_write_below_line() {
     assert!(area < line, "behind");
     let middle = path(&layers, Color::Band).expect("the median is drawn");
     assert_eq!(middle.len(), 11);
-    assert!(middle.is_sorted_by(|a, b| a.x < b.x && a.y >= b.y));
+    assert!(middle.is_sorted_by(|a, b| a.x < b.x));
+    assert!(middle.is_sorted_by(|a, b| a.y >= b.y));
     let write_x = path(&layers, Color::Fresh).expect("the line is drawn")[1].x;
     assert!((middle[0].x - write_x).abs() < 1.0, "{middle:?} from {write_x}");
 }

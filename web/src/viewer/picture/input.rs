@@ -1,10 +1,10 @@
 //! Converts the viewer's UI state and the worker's last report into the input for the cluster diagram.
 
-use crate::draw::figure::Cluster;
+use crate::draw::figure::{Cluster, TreeMember};
 use crate::draw::labels;
 use crate::draw::layout::{Layout, Point};
 use crate::draw::nodes::{Message, Node, State, WriteState};
-use crate::draw::scene::Scene;
+use crate::draw::scene::{Scene, SceneMessage};
 use crate::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
 use crate::viewer::model::state::Viewer;
 use rumormill_core::Status;
@@ -14,13 +14,15 @@ use rumormill_core::Status;
 pub fn cluster(view: &Viewer, frame: &Frame, names: &[String], moving: Option<&Operation>) -> Cluster {
     // Build the tree from a node's member list, not from the actual states. A crashed node stays in the
     // broadcast tree until its peers detect the crash.
-    let held =
-        |(node, mark): (usize, &Mark)| (node as u32, *frame.held.get(node).unwrap_or(&mark.state.is_up()));
+    let tree_member = |(node, mark): (usize, &Mark)| TreeMember {
+        node: node as u32,
+        forwards: *frame.active_members.get(node).unwrap_or(&mark.state.is_up()),
+    };
     Cluster {
         names: names.to_vec(),
         name_chars_max: labels::CHARS_MAX,
         tree: view.tree(),
-        tree_order: frame.marks.iter().enumerate().map(held).collect(),
+        tree_order: frame.marks.iter().enumerate().map(tree_member).collect(),
         parents: view.parents().filter(|parents| parents.len() == names.len()).unwrap_or_default(),
         eager_links: if let ViewData::Links(links) = &view.latest.view_data {
             Some(links.clone())
@@ -32,12 +34,12 @@ pub fn cluster(view: &Viewer, frame: &Frame, names: &[String], moving: Option<&O
     }
 }
 
-/// Builds the nodes and messages to draw at `now_us`, which can be slightly later than `frame`. If `beliefs`
+/// Builds the nodes and messages to draw at `now_us`, which can be slightly later than `frame`. If `member_statuses`
 /// is given, nodes are drawn with those membership statuses instead of their actual states.
 pub fn scene(
     layout: &Layout,
     frame: &Frame,
-    beliefs: Option<&[Option<Status>]>,
+    member_statuses: Option<&[Option<Status>]>,
     is_still: bool,
     now_us: u64,
 ) -> Scene {
@@ -47,15 +49,16 @@ pub fn scene(
         state: (*status).into(),
         write: WriteState::Lacks,
     };
-    let nodes = match beliefs {
-        Some(beliefs) => places.zip(beliefs).map(believed).collect(),
+    let nodes = match member_statuses {
+        Some(member_statuses) => places.zip(member_statuses).map(believed).collect(),
         None => places.zip(&frame.marks).map(|(at, mark)| mark.node(at)).collect(),
     };
     let message = |flight: &Flight| {
         let (from, to) = layout.line(flight.from.into(), flight.to.into())?;
         // If animation is disabled, draw each message at a fixed position close to its receiver.
         let part = if is_still { 0.9 } else { progress(flight, now_us) };
-        Some((Some(flight.id), Message { from, to, part, is_payload: flight.payload, is_lost: flight.lost }))
+        let message = Message { from, to, progress: part, is_payload: flight.payload, is_lost: flight.lost };
+        Some(SceneMessage { id: Some(flight.id), message })
     };
     Scene {
         nodes,
@@ -82,7 +85,7 @@ impl Mark {
 /// Returns a message's progress from the sender (0) to the receiver (1).
 fn progress(flight: &Flight, now_us: u64) -> f32 {
     let gone_us = now_us.saturating_sub(flight.sent_us);
-    (gone_us as f32 / flight.travels_us.max(1) as f32).min(1.0)
+    (gone_us as f32 / flight.transit_us.max(1) as f32).min(1.0)
 }
 
 #[cfg(test)]

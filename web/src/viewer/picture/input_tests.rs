@@ -5,7 +5,7 @@ use crate::protocol::paths::{Path, PathState};
 use crate::viewer::picture::partitions;
 
 fn flight(from: u16, to: u16, payload: bool, lost: bool) -> Flight {
-    Flight { from, to, sent_us: 1_000, travels_us: 100, payload, lost, id: 7 }
+    Flight { from, to, sent_us: 1_000, transit_us: 100, payload, lost, id: 7 }
 }
 
 fn frame(states: &[(NodeState, bool)], flights: Vec<Flight>) -> Frame {
@@ -58,7 +58,7 @@ fn message_progress_is_linear_and_clamped() {
         [900, 1_000, 1_050, 1_100, 9_999].map(|now| progress(&message, now)),
         [0.0, 0.0, 0.5, 1.0, 1.0]
     );
-    let at_once = Flight { travels_us: 0, ..message };
+    let at_once = Flight { transit_us: 0, ..message };
     assert_eq!(progress(&at_once, 2_000), 1.0);
     let layout = Layout::ring(4, 400.0, 400.0);
     let frame = frame(&[UP; 4], vec![message]);
@@ -88,7 +88,7 @@ fn reduced_motion_disables_animation() {
     let frame = frame(&[UP; 4], vec![flight(0, 2, true, false), flight(1, 3, false, false)]);
     let at = |now_us| scene(&layout, &frame, None, true, now_us).layers(&figure(&layout)).concat();
     assert_eq!(at(1_001), at(1_090));
-    assert!(!places(&at(1_001), Color::Talk).is_empty());
+    assert!(!places(&at(1_001), Color::ControlMessage).is_empty());
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn tree_omits_nodes_marked_down() {
         Figure::new(ViewKind::Ring, Cluster { tree: Some(tree), ..cluster }, (400.0, 400.0)).lines
     };
     assert_eq!(edges(&frame), [(layout.nodes[0], layout.nodes[2]), (layout.nodes[0], layout.nodes[3])]);
-    frame.held = vec![true; 4];
+    frame.active_members = vec![true; 4];
     assert_eq!(edges(&frame).len(), 3, "the crash is not detected yet");
 }
 
@@ -109,8 +109,8 @@ fn tree_omits_nodes_marked_down() {
 fn membership_view_replaces_actual_states() {
     let layout = Layout::ring(3, 400.0, 400.0);
     let frame = frame(&[UP, UP, DOWN], vec![]);
-    let beliefs = [Some(Status::Alive), None, Some(Status::Alive)];
-    let layers = scene(&layout, &frame, Some(&beliefs), false, 0).layers(&figure(&layout)).concat();
+    let member_statuses = [Some(Status::Alive), None, Some(Status::Alive)];
+    let layers = scene(&layout, &frame, Some(&member_statuses), false, 0).layers(&figure(&layout)).concat();
     assert_eq!(places(&layers, Color::Alive), [layout.nodes[0], layout.nodes[2]]);
     assert_eq!(places(&layers, Color::Left), [layout.nodes[1]]);
 }

@@ -1,8 +1,8 @@
 //! Builds the input for [`crate::draw::sequence_diagram`] from a simulated cluster.
 
 use crate::draw::nodes::{State, WriteState};
-use crate::draw::sequence_diagram::{Diagram, Lane, Message, Phase};
-use crate::protocol::{Flight, Frame, Mark, Operation};
+use crate::draw::sequence_diagram::{ClusterEvent, Diagram, Lane, Message, NodeEvent, Phase, UnknownPeriod};
+use crate::protocol::{Flight, Frame, Mark, Operation, TimedOperation};
 use rumormill_core::Status;
 
 #[derive(Clone, Copy, Debug)]
@@ -13,15 +13,15 @@ pub struct Subject<'a> {
     /// The names of all nodes, shortened to fit as labels.
     pub names: &'a [String],
     /// For each node in `lanes`, the time at which it received the highlighted write.
-    pub learned: &'a [Option<u64>],
+    pub arrivals_us: &'a [Option<u64>],
     pub frame: &'a Frame,
     /// The operations applied to the cluster, each with its simulated time.
-    pub operations: &'a [(u64, Operation)],
+    pub operations: &'a [TimedOperation],
     /// The simulated time at the diagram's right edge, in microseconds.
     pub now_us: u64,
     /// Each node's status in the selected node's member list, if the user has chosen to see those statuses
     /// instead of the actual states.
-    pub beliefs: Option<&'a [Option<Status>]>,
+    pub member_statuses: Option<&'a [Option<Status>]>,
 }
 
 /// The height reserved above the sequence diagram for its caption, in pixels.
@@ -31,9 +31,9 @@ const TOP: f32 = 44.0;
 pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let Subject { lanes, frame, now_us, .. } = *subject;
     let place = |node: u32| lanes.iter().position(|lane| *lane == node);
-    let done = || subject.operations.iter().filter(|(at_us, _)| *at_us <= now_us);
+    let done = || subject.operations.iter().filter(|timed| timed.at_us <= now_us);
     let lives = |of: u32| -> Vec<(u64, Phase)> {
-        let turn = |(at_us, operation): &(u64, Operation)| match *operation {
+        let turn = |TimedOperation { at_us, operation }: &TimedOperation| match *operation {
             Operation::Crash(node) if node == of => Some((*at_us, Phase::Down)),
             Operation::Leave(node) if node == of => Some((*at_us, Phase::Left)),
             Operation::Restart(node) | Operation::RestartWithData(node) if node == of => {
@@ -44,8 +44,10 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         done().filter_map(turn).collect()
     };
     let lane = |(at, &node): (usize, &u32)| {
-        let believed = subject.beliefs.map(|beliefs| beliefs.get(node as usize).copied().flatten());
-        let learned_us = subject.learned.get(at).copied().flatten().filter(|at_us| *at_us <= now_us);
+        let believed = subject
+            .member_statuses
+            .map(|member_statuses| member_statuses.get(node as usize).copied().flatten());
+        let learned_us = subject.arrivals_us.get(at).copied().flatten().filter(|at_us| *at_us <= now_us);
         Lane {
             name: subject.names.get(node as usize).cloned().unwrap_or_default(),
             phases: phases(frame.marks.get(node as usize), believed, learned_us, &lives(node)),
@@ -57,26 +59,34 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
             id: flight.id,
             lanes: (place(flight.from.into())?, place(flight.to.into())?),
             sent_us: Some(flight.sent_us),
-            came_us: Some(flight.sent_us + u64::from(flight.travels_us)),
+            arrival_us: Some(flight.sent_us + u64::from(flight.transit_us)),
             is_payload: flight.payload,
             is_lost: flight.lost,
         })
     };
-    let crash = |(at_us, operation): &(u64, Operation)| match operation {
-        Operation::Crash(node) => Some((place(*node)?, *at_us, State::Down, WriteState::Lacks)),
+    let crash = |TimedOperation { at_us, operation }: &TimedOperation| match operation {
+        Operation::Crash(node) => Some(NodeEvent {
+            lane: place(*node)?,
+            at_us: *at_us,
+            state: State::Down,
+            write: WriteState::Lacks,
+        }),
         _ => None,
     };
-    let border = |(at_us, operation): &(u64, Operation)| match operation {
-        Operation::Cut(_) => Some((*at_us, "partition".to_owned())),
-        Operation::Heal => Some((*at_us, "heal".to_owned())),
+    let border = |TimedOperation { at_us, operation }: &TimedOperation| match operation {
+        Operation::Cut(_) => Some(ClusterEvent { at_us: *at_us, label: "partition".to_owned() }),
+        Operation::Heal => Some(ClusterEvent { at_us: *at_us, label: "heal".to_owned() }),
         _ => None,
     };
     Diagram {
         lanes: lanes.iter().enumerate().map(lane).collect(),
-        messages: frame.landed.iter().chain(&frame.flights).filter_map(message).collect(),
-        signs: done().filter_map(crash).collect(),
-        borders: done().filter_map(border).collect(),
-        unknown: Some((frame.landed_from_us, "messages not retained")).filter(|(until_us, _)| *until_us > 0),
+        messages: frame.finished_flights.iter().chain(&frame.flights).filter_map(message).collect(),
+        node_events: done().filter_map(crash).collect(),
+        cluster_events: done().filter_map(border).collect(),
+        unknown_period: match frame.messages_complete_from_us {
+            0 => None,
+            until_us => Some(UnknownPeriod { until_us, label: "messages not retained" }),
+        },
         now_us,
         top: TOP,
         ..Diagram::default()
@@ -126,28 +136,28 @@ mod tests {
             from,
             to,
             sent_us: 200_000,
-            travels_us: 100_000,
+            transit_us: 100_000,
             payload: true,
             lost: false,
             id: to.into(),
         };
-        Frame { marks: vec![UP; 6], landed: vec![flight(0, 5), flight(0, 3)], ..Frame::default() }
+        Frame { marks: vec![UP; 6], finished_flights: vec![flight(0, 5), flight(0, 3)], ..Frame::default() }
     }
 
-    fn of<'a>(frame: &'a Frame, beliefs: Option<&'a [Option<Status>]>) -> Diagram {
+    fn of<'a>(frame: &'a Frame, member_statuses: Option<&'a [Option<Status>]>) -> Diagram {
         diagram(&Subject {
             lanes: &[0, 1, 5],
             names: &[],
-            learned: &[Some(500_000), None, Some(2_000_000)],
+            arrivals_us: &[Some(500_000), None, Some(2_000_000)],
             frame,
             operations: &[
-                (100, Operation::Crash(5)),
-                (200, Operation::Heal),
-                (300, Operation::Restart(5)),
-                (2_000_000, Operation::Heal),
+                TimedOperation::new(100, Operation::Crash(5)),
+                TimedOperation::new(200, Operation::Heal),
+                TimedOperation::new(300, Operation::Restart(5)),
+                TimedOperation::new(2_000_000, Operation::Heal),
             ],
             now_us: 1_000_000,
-            beliefs,
+            member_statuses,
         })
     }
 
@@ -155,22 +165,23 @@ mod tests {
     fn diagram_contains_only_events_of_its_lanes() {
         let diagram = of(&frame(), None);
         assert_eq!(diagram.messages.len(), 1, "node 3 has no lane");
-        assert_eq!((diagram.messages[0].lanes, diagram.messages[0].came_us), ((0, 2), Some(300_000)));
+        assert_eq!((diagram.messages[0].lanes, diagram.messages[0].arrival_us), ((0, 2), Some(300_000)));
         assert_eq!(diagram.lanes[0].phases, [(0, Phase::Up), (500_000, Phase::Fresh)]);
         let outage = [(0, Phase::Up), (100, Phase::Down), (300, Phase::Up)];
         assert_eq!(diagram.lanes[2].phases, outage, "the write is in the future");
-        assert_eq!(diagram.unknown, None);
+        assert_eq!(diagram.unknown_period, None);
         assert_eq!(
-            of(&Frame { landed_from_us: 7, ..frame() }, None).unknown,
-            Some((7, "messages not retained"))
+            of(&Frame { messages_complete_from_us: 7, ..frame() }, None).unknown_period,
+            Some(UnknownPeriod { until_us: 7, label: "messages not retained" })
         );
-        assert_eq!((diagram.signs.len(), diagram.borders.len()), (1, 1));
+        assert_eq!((diagram.node_events.len(), diagram.cluster_events.len()), (1, 1));
     }
 
     #[test]
     fn lanes_show_membership_view() {
-        let beliefs = [Some(Status::Alive), Some(Status::Suspect), None, None, None, Some(Status::Down)];
-        let diagram = of(&frame(), Some(&beliefs));
+        let member_statuses =
+            [Some(Status::Alive), Some(Status::Suspect), None, None, None, Some(Status::Down)];
+        let diagram = of(&frame(), Some(&member_statuses));
         let ends: Vec<_> = diagram.lanes.iter().map(|lane| lane.end).collect();
         assert_eq!(ends, [Some(State::Alive), Some(State::Suspect), Some(State::Down)]);
         assert_eq!(diagram.lanes[2].phases, [(0, Phase::Down)], "the node is marked down");

@@ -11,7 +11,7 @@ pub fn legend(all: bool, has_unknown: bool) -> Html {
     let entries = [
         (true, Symbol::Node(State::Alive, WriteState::Has), "has the write"),
         (true, Symbol::Node(State::Alive, WriteState::Lacks), "not received"),
-        (has_unknown, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.words()),
+        (has_unknown, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.label()),
         (true, Symbol::Node(State::Down, WriteState::Lacks), "down"),
         (all, Symbol::Node(State::Joining, WriteState::Lacks), "joining"),
         (all, Symbol::Node(State::Left, WriteState::Lacks), "left"),
@@ -27,7 +27,7 @@ pub fn writes_legend() -> Html {
     let entries = [
         (true, Symbol::Node(State::Alive, WriteState::Has), "has the write"),
         (true, Symbol::Node(State::Unknown, WriteState::Lacks), "not received"),
-        (true, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.words()),
+        (true, Symbol::Node(State::Alive, WriteState::Unknown), WriteState::Unknown.label()),
     ];
     symbols::legend("lab-legend", &entries)
 }
@@ -47,7 +47,7 @@ pub fn path_legend(paths: PathSymbols) -> Option<Html> {
     let entries = [
         (paths.cut, Symbol::Arrow(Color::Down, Ink::Dashed(1.5)), "blocked in the arrow's direction"),
         (paths.slow, Symbol::Line(Color::Suspect, Ink::Dashed(1.5)), "slow path"),
-        (paths.parts, Symbol::Circle(Color::Down, Ink::Dashed(1.25)), "partitioned"),
+        (paths.partition_circles, Symbol::Circle(Color::Down, Ink::Dashed(1.25)), "partitioned"),
         (paths.border, Symbol::Line(Color::Down, Ink::Stroke(3.0)), "network partition"),
     ];
     (paths != PathSymbols::default()).then(|| symbols::legend("lab-legend path-legend", &entries))

@@ -63,6 +63,7 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     }
     // End each line before the node labels.
     let length = layout.radius + layout.node_radius + 6.0;
-    let borders = arcs.iter().map(|(start, ..)| (layout.center, layout.center.beside(*start, length)));
+    let borders =
+        arcs.iter().map(|(start, ..)| (layout.center, layout.center.offset_by_angle(*start, length)));
     vec![layer(Color::Down, 1.0, Ink::Stroke(3.0), Shapes::Lines(borders.collect()))]
 }

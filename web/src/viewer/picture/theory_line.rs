@@ -167,7 +167,8 @@ mod tests {
             let rounds = line.points.len() as f64 - 1.0;
             let formula = theory::push_rounds(nodes);
             assert!((rounds - formula).abs() < 3.0, "{nodes}: {rounds} rounds, {formula}");
-            assert!(line.points.is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1));
+            assert!(line.points.is_sorted_by(|a, b| a.0 < b.0));
+            assert!(line.points.is_sorted_by(|a, b| a.1 < b.1));
         }
     }
 

@@ -21,7 +21,7 @@ pub struct Band {
     pub points: Vec<(u64, [f32; 3])>,
     pub runs: u32,
     /// The number of simulation runs in which the write reached all nodes.
-    pub reached: u32,
+    pub complete_runs: u32,
     /// The 5th, 50th and 95th percentiles of the time that the write took to reach all nodes, over the
     /// simulation runs in which it did.
     pub took_us: Option<[u64; 3]>,
@@ -50,7 +50,7 @@ impl Band {
     /// to the right edge of `plot`.
     pub fn paths(&self, plot: &Plot) -> [String; 2] {
         let [low, median, high] =
-            self.percentiles().map(|values| plot.hold(plot.curve(&values), plot.end_us));
+            self.percentiles().map(|values| plot.extend_until(plot.curve(&values), plot.end_us));
         [path(&area_between(high, &low)) + "Z", path(&median)]
     }
 }
@@ -85,7 +85,7 @@ pub fn band(outcomes: &[Outcome]) -> Option<Band> {
     Some(Band {
         points: points.collect(),
         runs: outcomes.len() as u32,
-        reached: took.len() as u32,
+        complete_runs: took.len() as u32,
         took_us: (!took.is_empty()).then(|| PARTS.map(|part| rank(&took, part))),
         worst_run: WorstRun { seed: worst_run.seed, took_us: worst_run.took_us },
     })
@@ -117,7 +117,7 @@ mod tests {
     fn band_contains_ninety_percent_of_runs() {
         let outcomes: Vec<Outcome> = (1..=100).map(|n| outcome(n, n)).collect();
         let band = band(&outcomes).expect("at least one run");
-        assert_eq!((band.runs, band.reached, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
+        assert_eq!((band.runs, band.complete_runs, band.took_us), (100, 100, Some([5_000, 50_000, 95_000])));
         assert_eq!(band.worst_run, WorstRun { seed: 100, took_us: Some(100_000) });
         assert_eq!((band.points[0], band.points.last()), ((0, [0.1; 3]), Some(&(100_000, [1.0; 3]))));
         let half = band.points.iter().find(|(at_us, _)| *at_us >= 51_000).expect("a point");
@@ -134,7 +134,7 @@ mod tests {
             |seed, covered| Outcome { seed, steps: vec![(0, 0.1), (9_000, covered)], ..Outcome::default() };
         let band =
             band(&[outcome(1, 80), lost(2, 0.7), lost(3, 0.4), outcome(4, 10)]).expect("at least one run");
-        assert_eq!((band.worst_run, band.reached), (WorstRun { seed: 3, took_us: None }, 2));
+        assert_eq!((band.worst_run, band.complete_runs), (WorstRun { seed: 3, took_us: None }, 2));
         assert_eq!(super::band(&[]), None);
     }
 

@@ -40,7 +40,7 @@ impl Default for Progress {
 impl Progress {
     /// Adds a progress report from the simulation worker. `write_us` is the time of the write being measured.
     pub fn take(&mut self, frame: Frame, write_us: u64) {
-        self.series.extend(&frame.samples, &frame.done);
+        self.series.extend(&frame.samples, &frame.applied_operations);
         self.frame = frame;
         if self.complete.is_none()
             && self.frame.spread.since_us >= Some(write_us)

@@ -1,7 +1,7 @@
 //! A simulated cluster and its timed actions, prepared for repeated runs with different random seeds.
 
-use crate::protocol::Operation;
 use crate::protocol::operation::is_write;
+use crate::protocol::{Operation, TimedOperation};
 use rumormill_core::sort::sort_by;
 use rumormill_sim::Scenario;
 
@@ -19,37 +19,39 @@ const LENGTH_MIN_US: u64 = 20_000_000;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     scenario: Scenario,
-    script: Vec<(u64, Operation)>,
+    script: Vec<TimedOperation>,
 }
 
 impl Plan {
     /// Creates a simulation plan that measures how one write propagates. All writes in `script` except the
     /// first are removed. If `script` has no write, a write on node 0 is added.
-    pub fn new(scenario: &Scenario, script: &[(u64, Operation)]) -> Self {
+    pub fn new(scenario: &Scenario, script: &[TimedOperation]) -> Self {
         let mut script = script.to_vec();
-        sort_by(&mut script, |(a, _), (b, _)| a.cmp(b));
+        sort_by(&mut script, |a, b| a.at_us.cmp(&b.at_us));
         let mut wrote = false;
-        script.retain(|(_, operation)| !is_write(operation) || !std::mem::replace(&mut wrote, true));
+        script.retain(|TimedOperation { operation, .. }| {
+            !is_write(operation) || !std::mem::replace(&mut wrote, true)
+        });
         if !wrote {
             let write = Operation::Write { node: 0, key: "rumor".into(), value: "true".into() };
-            script.push((WRITE_US, write));
+            script.push(TimedOperation::new(WRITE_US, write));
         }
-        Self::whole(scenario, script)
+        Self::with_full_script(scenario, script)
     }
 
     /// Creates a plan that keeps all actions in `script` and measures the last write.
-    pub fn whole(scenario: &Scenario, script: Vec<(u64, Operation)>) -> Self {
+    pub fn with_full_script(scenario: &Scenario, script: Vec<TimedOperation>) -> Self {
         Self { scenario: Scenario { seed: 0, ..scenario.clone() }, script }
     }
 
     /// Returns the time of the write whose propagation is measured.
     pub fn write_us(&self) -> u64 {
-        let writes = self.script.iter().filter(|(_, operation)| is_write(operation));
-        writes.map(|(at_us, _)| *at_us).max().unwrap_or(0)
+        let writes = self.script.iter().filter(|TimedOperation { operation, .. }| is_write(operation));
+        writes.map(|timed| timed.at_us).max().unwrap_or(0)
     }
 
     /// Returns the cluster scenario and the timed actions for one simulation run with the random seed `seed`.
-    pub fn run(&self, seed: u64) -> (Scenario, Vec<(u64, Operation)>) {
+    pub fn run(&self, seed: u64) -> (Scenario, Vec<TimedOperation>) {
         (Scenario { seed, ..self.scenario.clone() }, self.script.clone())
     }
 
@@ -62,7 +64,7 @@ impl Plan {
 
     /// Returns the time of the last scripted action. A simulation run never stops before this time.
     pub fn script_end_us(&self) -> u64 {
-        self.script.iter().map(|(at_us, _)| *at_us).max().unwrap_or(0)
+        self.script.iter().map(|timed| timed.at_us).max().unwrap_or(0)
     }
 }
 
@@ -72,12 +74,17 @@ mod tests {
 
     #[test]
     fn plan_ignores_seed_and_later_writes() {
-        let write = |at_us, node| (at_us, Operation::Write { node, key: "k".into(), value: "v".into() });
-        let script = vec![write(900, 2), (500, Operation::Crash(1)), write(700, 3)];
+        let write = |at_us, node| {
+            TimedOperation::new(at_us, Operation::Write { node, key: "k".into(), value: "v".into() })
+        };
+        let script = vec![write(900, 2), TimedOperation::new(500, Operation::Crash(1)), write(700, 3)];
         let plan = Plan::new(&Scenario { seed: 4, ..Scenario::default() }, &script);
         assert_eq!(plan, Plan::new(&Scenario { seed: 5, ..Scenario::default() }, &script));
         let (scenario, kept) = plan.run(9);
-        assert_eq!((scenario.seed, kept), (9, vec![(500, Operation::Crash(1)), write(700, 3)]));
+        assert_eq!(
+            (scenario.seed, kept),
+            (9, vec![TimedOperation::new(500, Operation::Crash(1)), write(700, 3)])
+        );
         assert_eq!(Plan::new(&scenario, &[]).run(0).1.len(), 1);
     }
 }

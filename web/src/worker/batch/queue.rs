@@ -92,7 +92,7 @@ impl Queue {
                             run: self.run,
                             scenario: Box::new(scenario),
                             script,
-                            goes_back: false,
+                            is_seekable: false,
                         },
                         ReportOptions::default(),
                     )
@@ -136,6 +136,7 @@ impl Queue {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::protocol::TimedOperation;
     use crate::protocol::{Operation, Report};
     use crate::setup::{Field, Setup, Variation};
     use crate::worker::batch::band::{WorstRun, band};
@@ -172,7 +173,7 @@ pub(crate) mod tests {
         let scenario = setup.scenario().expect("a valid setup");
         let write = Operation::Write { node: 0, key: "rumor".to_owned(), value: "true".to_owned() };
         let mut queue = Queue::default();
-        queue.schedule(vec![Plan::new(&scenario, &[(5_000_000, write)])], 20);
+        queue.schedule(vec![Plan::new(&scenario, &[TimedOperation::new(5_000_000, write)])], 20);
         work(&mut queue, 2);
         for outcome in queue.outcomes(0) {
             let took_us = outcome.took_us.expect("the run is complete");
@@ -195,7 +196,7 @@ pub(crate) mod tests {
             band(queue.outcomes(0)).expect("at least one run")
         });
         assert_eq!(bands[0], bands[1]);
-        assert_eq!(bands[0].reached, 100);
+        assert_eq!(bands[0].complete_runs, 100);
         let [low, _, high] = bands[0].took_us.expect("all runs are complete");
         assert!(low < high, "seeds differ: {low} {high}");
         let WorstRun { seed, took_us } = bands[0].worst_run;

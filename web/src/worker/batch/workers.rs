@@ -34,7 +34,7 @@ impl Workers {
     pub fn schedule(&mut self, plans: Vec<Plan>, seeds: u64) -> bool {
         let are_others = self.queue.schedule(plans, seeds);
         if are_others {
-            self.end();
+            self.terminate_all();
         }
         are_others
     }
@@ -43,7 +43,7 @@ impl Workers {
     /// to free their memory.
     pub fn assign_work(&mut self, most: usize) -> Result<(), String> {
         if self.queue.is_done() {
-            self.end();
+            self.terminate_all();
             return Ok(());
         }
         while self.all.len() < most {
@@ -58,7 +58,7 @@ impl Workers {
             match worker {
                 Ok(worker) => self.all.push(worker),
                 Err(error) => {
-                    self.end();
+                    self.terminate_all();
                     return Err(error.0);
                 }
             }
@@ -80,13 +80,13 @@ impl Workers {
             Ok(_) => Ok(false),
         };
         if event.is_err() {
-            self.end();
+            self.terminate_all();
         }
         event
     }
 
     /// Terminates all workers and puts their unfinished simulation runs back in the queue.
-    pub fn end(&mut self) {
+    pub fn terminate_all(&mut self) {
         self.all.clear();
         self.queue.lose_workers();
     }

@@ -26,7 +26,7 @@ pub(super) struct Roster {
     pub(super) names: Vec<NodeId>,
     /// For each node, the times of the first and last trace record of each generation (one run of the node's
     /// process).
-    pub(super) runs_us: Vec<Vec<(u64, u64)>>,
+    pub(super) generation_spans_us: Vec<Vec<(u64, u64)>>,
     /// For each node, whether it joined the cluster after the recording began. This is set only for
     /// recordings of real nodes.
     pub(super) joins_later: Vec<bool>,
@@ -44,7 +44,7 @@ impl Roster {
 
     /// Returns the time of a node's first record. Nothing is known about it before then.
     pub(super) fn first_us(&self, node: u32) -> Option<u64> {
-        Some(self.runs_us[node as usize].first()?.0)
+        Some(self.generation_spans_us[node as usize].first()?.0)
     }
 
     pub(super) fn has_records(&self, node: u32) -> bool {
@@ -59,7 +59,7 @@ impl Roster {
 
     /// Returns the number of nodes that have records.
     pub(super) fn recorded_nodes(&self) -> usize {
-        self.runs_us.iter().filter(|runs| !runs.is_empty()).count()
+        self.generation_spans_us.iter().filter(|runs| !runs.is_empty()).count()
     }
 
     /// Returns `true` if the node's records start at or before `at_us`.
@@ -69,7 +69,7 @@ impl Roster {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct NodeNow {
+pub(super) struct RecordedNode {
     pub(super) state: NodeState,
     pub(super) generation: u64,
     pub(super) rounds: u64,
@@ -93,8 +93,8 @@ pub(super) struct NodeNow {
     /// Whether the node started with the full member list and has not restarted since.
     pub(super) knows_all: bool,
     /// The membership status that this node last recorded for each member.
-    beliefs: Map<u32, Status>,
-    /// The number of members that this node considers active, according to the statuses in `beliefs`.
+    member_statuses: Map<u32, Status>,
+    /// The number of members that this node considers active, according to the statuses in `member_statuses`.
     recorded_active: u32,
 }
 
@@ -108,7 +108,7 @@ pub(super) struct Reset {
 #[derive(Clone, Debug)]
 pub(super) struct Cluster {
     roster: Rc<Roster>,
-    pub(super) nodes: Vec<NodeNow>,
+    pub(super) nodes: Vec<RecordedNode>,
     pub(super) groups: Vec<u8>,
     cut_at_us: Option<u64>,
     cuts: BTreeSet<(u32, u32)>,
@@ -117,12 +117,12 @@ pub(super) struct Cluster {
     cuts_unkept: u64,
     pub(super) totals: Totals,
     /// The number of delivered messages of the kinds that can carry writes.
-    pub(super) arrived: u64,
+    pub(super) payload_delivered: u64,
 }
 
 impl Cluster {
     pub(super) fn new(roster: &Rc<Roster>) -> Self {
-        let node = |(node, joins_later): (u32, &bool)| NodeNow {
+        let node = |(node, joins_later): (u32, &bool)| RecordedNode {
             state: if *joins_later { NodeState::Absent } else { NodeState::Alive },
             generation: 0,
             rounds: 0,
@@ -136,7 +136,7 @@ impl Cluster {
             keys: BTreeMap::new(),
             last_reset: None,
             knows_all: roster.known && roster.has_records(node),
-            beliefs: Map::new(),
+            member_statuses: Map::new(),
             recorded_active: 0,
         };
         Self {
@@ -148,25 +148,28 @@ impl Cluster {
             paths_cut: 0,
             cuts_unkept: 0,
             totals: Totals::default(),
-            arrived: 0,
+            payload_delivered: 0,
         }
     }
 
     /// Returns the membership status that node `who` has for node `of`, if it is known from the recording.
-    pub(super) fn belief(&self, who: u32, of: u32) -> Option<Status> {
+    pub(super) fn member_status(&self, who: u32, of: u32) -> Option<Status> {
         let node = &self.nodes[who as usize];
         // A node considers itself alive by default, because the first node of a cluster records no event for
         // its own join.
-        node.beliefs.get(&of).copied().or_else(|| (node.knows_all || who == of).then_some(Status::Alive))
+        node.member_statuses
+            .get(&of)
+            .copied()
+            .or_else(|| (node.knows_all || who == of).then_some(Status::Alive))
     }
 
     /// Returns the number of members that node `who` considers active.
     pub(super) fn active(&self, who: u32) -> u32 {
         let node = &self.nodes[who as usize];
         let unknown = if node.knows_all {
-            self.nodes.len() - node.beliefs.len()
+            self.nodes.len() - node.member_statuses.len()
         } else {
-            usize::from(!node.beliefs.contains_key(&who))
+            usize::from(!node.member_statuses.contains_key(&who))
         };
         node.recorded_active + unknown as u32
     }
@@ -175,7 +178,9 @@ impl Cluster {
     pub(super) fn suspicion_counts(&self) -> Vec<u32> {
         let mut by = vec![0; self.nodes.len()];
         let up = self.nodes.iter().filter(|node| node.state.is_up());
-        for (of, _) in up.flat_map(|node| &node.beliefs).filter(|(_, status)| **status == Status::Suspect) {
+        for (of, _) in
+            up.flat_map(|node| &node.member_statuses).filter(|(_, status)| **status == Status::Suspect)
+        {
             by[*of as usize] += 1;
         }
         by
@@ -184,8 +189,8 @@ impl Cluster {
     /// Returns an estimate of this state's memory use, as a number of stored items of a few tens of bytes
     /// each.
     pub(super) fn weight(&self) -> usize {
-        let of = |node: &NodeNow| {
-            4 + node.links.len() + node.throttled_us.len() + node.keys.len() + node.beliefs.len()
+        let of = |node: &RecordedNode| {
+            4 + node.links.len() + node.throttled_us.len() + node.keys.len() + node.member_statuses.len()
         };
         self.nodes.iter().map(of).sum::<usize>() + self.cuts.len()
     }
@@ -340,7 +345,7 @@ impl Cluster {
         now.bytes = [0; 2];
         now.links.clear();
         now.throttled_us.clear();
-        now.beliefs.clear();
+        now.member_statuses.clear();
         now.recorded_active = 0;
         if !with_data {
             now.keys.clear();
@@ -368,7 +373,7 @@ impl Cluster {
                 {
                     now.links.or_insert_with(from, || 1);
                 }
-                self.arrived += u64::from(kind.is_payload());
+                self.payload_delivered += u64::from(kind.is_payload());
                 now.messages[1] += 1;
                 now.bytes[1] += u64::from(*bytes);
             }
@@ -408,7 +413,7 @@ impl Cluster {
 
     fn set_status(&mut self, who: u32, of: u32, status: Status, at_us: u64) {
         let node = &mut self.nodes[who as usize];
-        let before = node.beliefs.insert(of, status);
+        let before = node.member_statuses.insert(of, status);
         node.recorded_active += u32::from(status.is_active());
         node.recorded_active -= u32::from(before.is_some_and(|before| before.is_active()));
         // Decide whether the node `of` has crashed or is only partitioned. It has not crashed if another
@@ -416,12 +421,12 @@ impl Cluster {
         // node is assumed to be paused if the observer `who` suspects it, but it does not suspect `who` in
         // return.
         let misses = |who: u32, of: u32| {
-            self.nodes[who as usize].beliefs.get(&of).is_some_and(|status| *status != Status::Alive)
+            self.nodes[who as usize].member_statuses.get(&of).is_some_and(|status| *status != Status::Alive)
         };
         let holds_alive = |other: u32| {
             other != of
                 && self.nodes[other as usize].state.is_up()
-                && self.nodes[other as usize].beliefs.get(&of) == Some(&Status::Alive)
+                && self.nodes[other as usize].member_statuses.get(&of) == Some(&Status::Alive)
                 && (misses(other, who) || !misses(who, other))
         };
         let would_fall = status == Status::Down && self.nodes[of as usize].state != NodeState::Down;
@@ -434,7 +439,7 @@ impl Cluster {
         // If the node has later trace records without a restart in between, it did not crash. It was only
         // partitioned or paused.
         let goes_on = || {
-            self.roster.runs_us[of as usize]
+            self.roster.generation_spans_us[of as usize]
                 .iter()
                 .any(|(from_us, to_us)| (*from_us..*to_us).contains(&at_us))
         };

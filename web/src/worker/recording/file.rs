@@ -137,7 +137,7 @@ impl Read {
             let is_truncated =
                 is_last && str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
             if whole.len() < line.len() && !is_truncated {
-                self.damage(format!("line {number}: invalid UTF-8"));
+                self.record_damage(format!("line {number}: invalid UTF-8"));
             } else if number == 1
                 && let Ok(header) = serde_json::from_str::<TraceHeader>(whole)
             {
@@ -154,7 +154,7 @@ impl Read {
                         self.facts = facts;
                         self.missing = missing;
                     }
-                    Err(error) => self.damage(format!("line 1: invalid facts: {error}")),
+                    Err(error) => self.record_damage(format!("line 1: invalid facts: {error}")),
                 }
             } else {
                 self.line(number, whole, is_last);
@@ -172,13 +172,13 @@ impl Read {
             // The last line is incomplete, possibly because the file is still being written.
             Err(error) if is_last && error.is_eof() && !self.records.is_empty() => self.is_truncated = true,
             Err(error) if error.is_syntax() || error.is_eof() => {
-                self.damage(format!("line {number}: invalid JSON at column {}", error.column()));
+                self.record_damage(format!("line {number}: invalid JSON at column {}", error.column()));
             }
             // Remove the line number from the JSON parser's message. It is always 1, because each line is
             // parsed separately.
             Err(error) => {
                 let what = error.to_string().replace(" at line 1 column ", " at column ");
-                self.damage(format!("line {number}: {what}"));
+                self.record_damage(format!("line {number}: {what}"));
             }
         }
     }
@@ -188,7 +188,7 @@ impl Read {
         if let Err(error) = List(self).deserialize(&mut reader) {
             self.is_truncated = error.is_eof() && !self.records.is_empty();
             if !self.is_truncated {
-                self.damage(format!("line {}: {error}", error.line()));
+                self.record_damage(format!("line {}: {error}", error.line()));
             }
         }
     }
@@ -197,7 +197,7 @@ impl Read {
         if self.records.len() < RECORDS_MAX { self.records.push(record) } else { self.skipped_records += 1 }
     }
 
-    fn damage(&mut self, what: String) {
+    fn record_damage(&mut self, what: String) {
         self.damaged += 1;
         if self.line_errors.len() < NAMED_MAX {
             self.line_errors.push(what);
@@ -230,7 +230,7 @@ impl<'de> Visitor<'de> for List<'_> {
             number += 1;
             match serde_json::from_str(item.get()) {
                 Ok(record) => self.0.take(record),
-                Err(error) => self.0.damage(format!("record {number}: {error}")),
+                Err(error) => self.0.record_damage(format!("record {number}: {error}")),
             }
         }
         Ok(())

@@ -10,9 +10,9 @@ use crate::protocol::Record;
 use crate::protocol::diagnostics::{StatusGroup, counted};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX};
 use crate::protocol::{
-    Arrival, Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, MATRIX_NODES_MAX, MEMBERS_SHOWN_MAX,
-    Mark, Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals, ReportOptions, Row, Spread,
-    Text, ViewData, ViewRequest, WriteLine,
+    Arrival, Branch, BranchData, Detail, EntryLine, Flight, Frame, Hop, HopMessage, MATRIX_NODES_MAX,
+    MEMBERS_SHOWN_MAX, Mark, Matrix, MatrixCell, MemberLine, MessageLine, MessageRef, NodeInternals,
+    ReportOptions, Row, Spread, Suspect, Text, ViewData, ViewRequest, WriteLine,
 };
 use crate::worker::recording::playback::Recording;
 use crate::worker::simulation::frames::{FLIGHTS_MAX, STATUSES, most_suspected};
@@ -22,7 +22,7 @@ use rumormill_core::{Generation, Incarnation, LimiterConfig, Status};
 impl Recording {
     /// Builds a display update for the current playback position, with the data that `options` requests.
     pub fn frame(&mut self, options: &ReportOptions) -> Frame {
-        let course = std::mem::take(&mut self.is_new).then(|| Box::new(self.branch_data()));
+        let branch_update = std::mem::take(&mut self.is_new).then(|| Box::new(self.branch_data()));
         let write = self.write(options);
         let mut flights: Vec<Flight> = self
             .sent_since(0)
@@ -31,7 +31,7 @@ impl Recording {
             .collect();
         let unseen = flights.len().saturating_sub(FLIGHTS_MAX);
         flights.drain(..unseen);
-        let mark = |(node, now): (u32, &super::cluster::NodeNow)| Mark {
+        let mark = |(node, now): (u32, &super::cluster::RecordedNode)| Mark {
             state: now.state,
             write: write.map_or(WriteState::Lacks, |write| self.write_state(write, node)),
         };
@@ -43,12 +43,12 @@ impl Recording {
             groups: self.cluster.groups.clone(),
             paths: self.cluster.paths().take(PATHS_MAX).collect(),
             flights,
-            flights_unseen: unseen as u32,
-            landed: self.landed(options),
+            flights_omitted: unseen as u32,
+            finished_flights: self.landed(options),
             spread: self.spread(),
             end_us: self.end_us(),
-            turned_us: self.turned_us.take(),
-            course,
+            restored_us: self.restored_us.take(),
+            branch_update,
             ..Frame::default()
         };
         if options.text {
@@ -69,7 +69,7 @@ impl Recording {
         let branch = Branch { name: "recording".into(), end_us: self.end_us(), ..Branch::default() };
         let samples = self.samples.clone();
         let done = self.operations.clone();
-        BranchData { branches: vec![branch], current: 0, samples, done }
+        BranchData { branches: vec![branch], current: 0, samples, applied_operations: done }
     }
 
     /// Returns the write that the user selected in `options`, or else the latest write.
@@ -106,7 +106,13 @@ impl Recording {
         let Some(write) = self.writes().last() else {
             let cut = cluster.is_parted();
             let paths_cut = cluster.paths_cut();
-            return Spread { up, cut, paths_cut, repairs: true, ..Spread::default() };
+            return Spread {
+                up,
+                is_partitioned: cut,
+                paths_cut,
+                has_anti_entropy: true,
+                ..Spread::default()
+            };
         };
         let holders: Vec<Receipt> = self.holders(write).collect();
         let informed = holders.len() as u32;
@@ -129,8 +135,8 @@ impl Recording {
             // converged if all running nodes have every recent write.
             converged: self.writes().iter().all(|write| self.informed(write) == up),
             pending: false,
-            repairs: true,
-            cut: cluster.is_parted(),
+            has_anti_entropy: true,
+            is_partitioned: cluster.is_parted(),
             paths_cut: cluster.paths_cut(),
         }
     }
@@ -150,8 +156,9 @@ impl Recording {
             node: node.map(|node| Box::new(self.detail(node, options))),
             rows: rows.map(|node| self.row(node, options, suspected[node as usize])).collect(),
             writes: self.writes().iter().rev().map(|write| line(self, write)).collect(),
-            shown: self.view_data(options),
-            suspect: suspect.map(|(node, by)| (self.roster.names[node as usize].clone(), by)),
+            view_data: self.view_data(options),
+            suspect: suspect
+                .map(|(node, peers)| Suspect { node: self.roster.names[node as usize].clone(), peers }),
             message: options.message.and_then(|requested| self.message(requested)).map(Box::new),
         }
     }
@@ -173,8 +180,8 @@ impl Recording {
         }
     }
 
-    fn beliefs(&self, who: u32) -> impl Iterator<Item = Option<Status>> {
-        (0..self.roster.names.len() as u32).map(move |of| self.cluster.belief(who, of))
+    fn member_statuses(&self, who: u32) -> impl Iterator<Item = Option<Status>> {
+        (0..self.roster.names.len() as u32).map(move |of| self.cluster.member_status(who, of))
     }
 
     fn view_data(&self, options: &ReportOptions) -> ViewData {
@@ -211,7 +218,7 @@ impl Recording {
         let columns = self.rows(first).len() as u32;
         let mut matrix = Matrix { first, columns, cells: Vec::new() };
         for who in self.rows(first) {
-            let cell = |of| match self.cluster.belief(who, of) {
+            let cell = |of| match self.cluster.member_status(who, of) {
                 Some(status) if self.is_recorded_now(who) => MatrixCell::Status(status),
                 None if self.is_recorded_now(who) => MatrixCell::No,
                 _ => MatrixCell::NotRunning,
@@ -245,15 +252,15 @@ impl Recording {
             generation: Generation(now.generation),
             state: now.state,
             group: self.cluster.groups.get(node as usize).copied(),
-            trouble: self.node_faults(node),
-            learned: write
+            faults: self.node_faults(node),
+            arrival: write
                 .and_then(|write| self.receipt(write, node))
                 .map(|receipt| Arrival { at_us: receipt.at_us, hops }),
             path: write
                 .map(|write| path(self.route(write, node), &self.transfers.transfers))
                 .unwrap_or_default(),
-            why: write.and_then(|write| missing_write::why(self, write, node)),
-            inside: self.roster.covers(node, self.now_us).then(|| self.internals(node)),
+            missing_reason: write.and_then(|write| missing_write::explain(self, write, node)),
+            internals: self.roster.covers(node, self.now_us).then(|| self.internals(node)),
             peer_views: self.peer_views(node),
         }
     }
@@ -263,7 +270,9 @@ impl Recording {
     fn peer_views(&self, node: u32) -> Vec<StatusGroup> {
         let observers =
             (0..self.roster.names.len() as u32).filter(|who| *who != node && self.is_recorded_now(*who));
-        counted(observers.map(|who| (&self.roster.names[who as usize], self.cluster.belief(who, node))))
+        counted(
+            observers.map(|who| (&self.roster.names[who as usize], self.cluster.member_status(who, node))),
+        )
     }
 
     /// Returns the faults that were injected on a node. Delays on individual links are omitted, because
@@ -283,17 +292,17 @@ impl Recording {
     /// Returns the recorded part of a node's internal state.
     fn internals(&self, node: u32) -> NodeInternals {
         let now = &self.cluster.nodes[node as usize];
-        let beliefs: Vec<Option<Status>> = self.beliefs(node).collect();
-        let count = |status| beliefs.iter().filter(|belief| **belief == Some(status)).count() as u32;
+        let member_statuses: Vec<Option<Status>> = self.member_statuses(node).collect();
+        let count = |status| member_statuses.iter().filter(|belief| **belief == Some(status)).count() as u32;
         let member = |(of, status): (u32, Status)| MemberLine {
             node: Some(of),
             id: self.roster.names[of as usize].clone(),
             status,
             incarnation: Incarnation(0),
             linked: now.links.contains_key(&of),
-            silent_us: None,
+            unanswered_us: None,
         };
-        let known = || (0..).zip(&beliefs).filter_map(|(of, status)| Some((of, (*status)?)));
+        let known = || (0..).zip(&member_statuses).filter_map(|(of, status)| Some((of, (*status)?)));
         let unwell = known().filter(|(_, status)| *status != Status::Alive);
         let well = known().filter(|(_, status)| *status == Status::Alive);
         let entry = |(key, (at_us, kind, from)): (&rumormill_core::store::Key, &(u64, Kind, Option<u32>))| {
@@ -308,10 +317,10 @@ impl Recording {
             version: 0,
             hash: 0,
             entries: now.keys.iter().map(entry).collect(),
-            entries_unseen: 0,
+            entries_omitted: 0,
             members: unwell.chain(well).take(MEMBERS_SHOWN_MAX).map(member).collect(),
-            believed: STATUSES.map(count),
-            beliefs,
+            status_counts: STATUSES.map(count),
+            member_statuses,
             limiter: LimiterConfig::Unlimited,
             tokens: None,
             throttled: now.throttled,
@@ -340,7 +349,7 @@ impl Recording {
             cause: transfer.cause,
             number: transfer.number,
             bytes: transfer.bytes,
-            carried: Vec::new(),
+            carried_writes: Vec::new(),
             writes: transfer.writes,
             fate: if transfer.ends_us <= self.now_us { transfer.lost } else { None },
         })
@@ -359,13 +368,13 @@ fn line(recording: &Recording, write: &TrackedWrite) -> WriteLine {
 }
 
 fn flight(id: u64, transfer: &Transfer) -> Flight {
-    let travels_us = transfer.ends_us.saturating_sub(transfer.sent_us);
+    let transit_us = transfer.ends_us.saturating_sub(transfer.sent_us);
     Flight {
         // Node indices fit in `u16`, because a recording has at most `NODES_MAX` nodes.
         from: transfer.from as u16,
         to: transfer.to as u16,
         sent_us: transfer.sent_us,
-        travels_us: u32::try_from(travels_us).unwrap_or(u32::MAX),
+        transit_us: u32::try_from(transit_us).unwrap_or(u32::MAX),
         payload: transfer.kind.is_payload(),
         lost: transfer.lost.is_some(),
         id,
@@ -386,7 +395,12 @@ fn path(route: impl Iterator<Item = Receipt>, transfers: &[Transfer]) -> Vec<Hop
         // the write arrived.
         let sent = transfers.partition_point(|transfer| transfer.sent_us <= at_us);
         let by = transfers[..sent].iter().rev().take(WAYS_BACK_MAX).find(is_it);
-        Hop { from, to, at_us, by: by.map(|transfer| (transfer.kind, transfer.cause)) }
+        Hop {
+            from,
+            to,
+            at_us,
+            message: by.map(|transfer| HopMessage { kind: transfer.kind, cause: transfer.cause }),
+        }
     };
     let mut path: Vec<Hop> = route.map(hop).collect();
     path.reverse();

@@ -10,7 +10,7 @@ use crate::worker::simulation::missing_write::lost_how;
 use rumormill_core::Status;
 
 /// Explains why `node` lacks `write`. Returns `None` if it has the write or the records are inconclusive.
-pub(super) fn why(recording: &Recording, write: &TrackedWrite, node: u32) -> Option<Explanation> {
+pub(super) fn explain(recording: &Recording, write: &TrackedWrite, node: u32) -> Option<Explanation> {
     let is_covered = recording.roster.covers(node, recording.now_us);
     if !is_covered
         || recording.receipt(write, node).is_some()
@@ -55,7 +55,7 @@ fn reason(recording: &Recording, write: &TrackedWrite, node: u32) -> (Reason, St
     }
     // Recordings of real nodes contain no partition events, so a partition is inferred from nodes that
     // suspect each other.
-    let suspects = |who, of| matches!(cluster.belief(who, of), Some(Status::Suspect | Status::Down));
+    let suspects = |who, of| matches!(cluster.member_status(who, of), Some(Status::Suspect | Status::Down));
     if !recording.roster.records_lifecycle && holders().all(|holder| suspects(node, holder)) {
         return (
             Reason::Cut,

@@ -9,7 +9,7 @@ use super::replication::{Coverage, Replication};
 use super::without_facts;
 use crate::protocol::event_text::Line;
 use crate::protocol::recording_summary::{RecordingSummary, format_time};
-use crate::protocol::{Operation, Sample};
+use crate::protocol::{Operation, Sample, TimedOperation};
 use crate::worker::simulation::frames::lines;
 use rumormill_core::event::{Event, TraceEvent, TraceHeader};
 use rumormill_core::ordered::Map;
@@ -79,18 +79,18 @@ pub struct Recording {
     pub(super) replication: Replication,
     pub(super) transfers: Transfers,
     pub(super) samples: Vec<Sample>,
-    pub(super) operations: Vec<(u64, Operation)>,
+    pub(super) operations: Vec<TimedOperation>,
     snapshots: Vec<Snapshot>,
     snapshots_weight_max: usize,
     /// The number of trace records between two snapshots of the cluster state.
-    spacing: usize,
+    records_per_snapshot: usize,
     pub(super) cluster: Cluster,
     /// The number of trace records applied so far, which is also the index of the next record.
     at: usize,
     pub(super) now_us: u64,
     /// The number of trace records already sent to the UI's event list.
     sent_records: usize,
-    pub(super) turned_us: Option<u64>,
+    pub(super) restored_us: Option<u64>,
     /// Whether the chart data has yet to be sent to the UI.
     pub(super) is_new: bool,
 }
@@ -136,10 +136,10 @@ impl Recording {
         };
         let summary = RecordingSummary {
             name,
-            of: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
+            description: read.header.as_ref().map(|header| header.of.clone()).unwrap_or_default(),
             names: roster.names.clone(),
             own: roster.recorded_nodes() as u32,
-            opens_us: 0,
+            initial_position_us: 0,
             records: records.len() as u64,
             messages: transfers.transfers.len() as u64,
             span_us: records.last().map_or(0, |record| record.at.as_micros()).max(facts_end_us),
@@ -160,8 +160,10 @@ impl Recording {
         };
         let cluster = Cluster::new(&roster);
         let mut operations: Vec<_> = records.iter().filter_map(|record| operation(record, &roster)).collect();
-        operations
-            .dedup_by(|a, b| a.0 == b.0 && matches!((&a.1, &b.1), (Operation::Cut(_), Operation::Cut(_))));
+        operations.dedup_by(|a, b| {
+            a.at_us == b.at_us
+                && matches!((&a.operation, &b.operation), (Operation::Cut(_), Operation::Cut(_)))
+        });
         let mut recording = Self {
             number,
             summary,
@@ -175,22 +177,22 @@ impl Recording {
             samples: Vec::new(),
             snapshots: vec![Snapshot { at: 0, weight: cluster.weight(), cluster: cluster.clone() }],
             snapshots_weight_max: SNAPSHOTS_WEIGHT_MAX,
-            spacing: SPACING,
+            records_per_snapshot: SPACING,
             cluster,
             at: 0,
             now_us: 0,
             sent_records: 0,
-            turned_us: None,
+            restored_us: None,
             is_new: true,
         };
         recording.play_through();
         let incident_us = recording.summary.incidents.last().map(|incident| incident.at_us);
         let write_us = recording.writes().last().map(|write| write.at_us.saturating_sub(BEFORE_WRITE_US));
-        recording.summary.opens_us = incident_us.or(write_us).unwrap_or(0);
-        let unkept = recording.cluster.cuts_unkept();
-        if unkept > 0 {
+        recording.summary.initial_position_us = incident_us.or(write_us).unwrap_or(0);
+        let events_at_discard = recording.cluster.cuts_unkept();
+        if events_at_discard > 0 {
             recording.summary.gaps.push(format!(
-                "{unkept} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
+                "{events_at_discard} blocked paths beyond the limit of {CUTS_MAX} are omitted, so the network \
                  may appear to heal early."
             ));
         }
@@ -207,7 +209,7 @@ impl Recording {
         }
         recording.seek(0);
         recording.sent_records = 0;
-        recording.turned_us = None;
+        recording.restored_us = None;
         Ok(recording)
     }
 
@@ -287,7 +289,7 @@ impl Recording {
     /// already passed are then sent to the UI again.
     fn mark_seek(&mut self) {
         let kept_us = self.now_us.saturating_sub(1);
-        self.turned_us = Some(self.turned_us.map_or(kept_us, |us| us.min(kept_us)));
+        self.restored_us = Some(self.restored_us.map_or(kept_us, |us| us.min(kept_us)));
         let sent_records = self.records.partition_point(|record| record.at.as_micros() <= kept_us);
         self.sent_records = self.sent_records.min(if self.now_us == 0 { self.at } else { sent_records });
     }
@@ -313,7 +315,7 @@ impl Recording {
                 due_us = (at_us / every_us + 1).saturating_mul(every_us);
             }
             self.apply_next();
-            if self.at.is_multiple_of(self.spacing) {
+            if self.at.is_multiple_of(self.records_per_snapshot) {
                 self.take_snapshot();
             }
         }
@@ -345,8 +347,8 @@ impl Recording {
             && self.snapshots.iter().map(|snapshot| snapshot.weight).sum::<usize>()
                 > self.snapshots_weight_max
         {
-            self.spacing *= 2;
-            let spacing = self.spacing;
+            self.records_per_snapshot *= 2;
+            let spacing = self.records_per_snapshot;
             self.snapshots.retain(|snapshot| snapshot.at.is_multiple_of(spacing));
         }
     }
@@ -362,7 +364,7 @@ impl Recording {
             messages: totals.messages,
             payload: totals.payload,
             bytes: totals.bytes,
-            arrived: cluster.arrived,
+            payload_delivered: cluster.payload_delivered,
         }
     }
 }
@@ -417,13 +419,13 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
         }
     }
     let names: Vec<NodeId> = line_errors.into_keys().collect();
-    let mut runs_us: Vec<Vec<(u64, u64)>> = vec![Vec::new(); names.len()];
+    let mut generation_spans_us: Vec<Vec<(u64, u64)>> = vec![Vec::new(); names.len()];
     for record in records {
         if let Some(node) = record.node.as_ref().and_then(|node| names.binary_search(node).ok()) {
             let at_us = record.at.as_micros();
-            match runs_us[node].last_mut() {
+            match generation_spans_us[node].last_mut() {
                 Some((_, to_us)) if !matches!(record.event, TraceEvent::Started { .. }) => *to_us = at_us,
-                _ => runs_us[node].push((at_us, at_us)),
+                _ => generation_spans_us[node].push((at_us, at_us)),
             }
         }
     }
@@ -437,7 +439,7 @@ fn roster(records: &[TraceRecord], header: Option<&TraceHeader>) -> Roster {
     Roster {
         joins_later,
         names,
-        runs_us,
+        generation_spans_us,
         known: header.is_some_and(|header| header.known),
         records_lifecycle,
     }
@@ -552,7 +554,7 @@ fn round_us(records: &[TraceRecord]) -> u64 {
 }
 
 /// Converts a trace record of a fault or write into an operation, which the UI marks on the playback slider.
-fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> {
+fn operation(record: &TraceRecord, roster: &Roster) -> Option<TimedOperation> {
     let node = record.node.as_ref().and_then(|id| roster.index(id));
     let operation = match (&record.event, node) {
         (TraceEvent::Crashed, Some(node)) => Operation::Crash(node),
@@ -577,7 +579,7 @@ fn operation(record: &TraceRecord, roster: &Roster) -> Option<(u64, Operation)> 
         (TraceEvent::Healed, _) => Operation::Heal,
         _ => return None,
     };
-    Some((record.at.as_micros(), operation))
+    Some(TimedOperation::new(record.at.as_micros(), operation))
 }
 
 #[cfg(test)]

@@ -77,15 +77,15 @@ fn recording_opens_at_latest_incident_or_else_before_last_write() {
     scenario.acts.retain(|timed| !matches!(timed.act, Act::Partition { .. }));
     let facts = opened(&traced(&scenario).0).summary().clone();
     let incidents: Vec<_> = facts.incidents.iter().map(|incident| incident.text.as_str()).collect();
-    assert_eq!((facts.opens_us, incidents), (1_500_000, vec!["n7 crashed"]));
+    assert_eq!((facts.initial_position_us, incidents), (1_500_000, vec!["n7 crashed"]));
     scenario.acts.retain(|timed| !matches!(timed.act, Act::Crash { .. }));
-    assert_eq!(opened(&traced(&scenario).0).summary().opens_us, 2_500_000 - BEFORE_WRITE_US);
+    assert_eq!(opened(&traced(&scenario).0).summary().initial_position_us, 2_500_000 - BEFORE_WRITE_US);
 }
 
 #[test]
 fn each_action_produces_one_mark() {
     let scenario = eventful();
-    let marks: Vec<u64> = opened(&traced(&scenario).0).operations.iter().map(|(at_us, _)| *at_us).collect();
+    let marks: Vec<u64> = opened(&traced(&scenario).0).operations.iter().map(|timed| timed.at_us).collect();
     assert_eq!(marks, scenario.acts.iter().map(|act| act.at_us.as_micros()).collect::<Vec<_>>());
 }
 
@@ -95,7 +95,7 @@ fn missing_write_is_explained_from_records() {
     let mut recording = opened(&text);
     let why = |recording: &mut Recording, node: u32| {
         let frame = recording.frame(&ReportOptions { node: Some(node), ..options(ViewRequest::Nothing) });
-        frame.text.and_then(|text| text.node).and_then(|detail| detail.why)
+        frame.text.and_then(|text| text.node).and_then(|detail| detail.missing_reason)
     };
     recording.seek(11_000_000);
     let cut = why(&mut recording, 8).expect("the node is missing the write");
@@ -128,7 +128,7 @@ fn lost_and_throttled_sends_are_distinguished() {
         frame
             .text
             .and_then(|text| text.node)
-            .and_then(|detail| detail.why)
+            .and_then(|detail| detail.missing_reason)
             .expect("n2 is missing the write")
             .because
     };
@@ -153,13 +153,13 @@ fn final_state_matches_simulator() {
         );
     }
     assert_eq!(frame.marks[7].state, NodeState::Down);
-    assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.cut), (5, 9, true));
+    assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.is_partitioned), (5, 9, true));
     assert_eq!(frame.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
     let text = frame.text.expect("the data was requested");
     let totals = sim.totals();
     assert_eq!((text.totals.messages, text.totals.bytes), (totals.messages, totals.bytes));
     assert_eq!((text.totals.payload, text.totals.throttled), (totals.payload_messages, totals.throttled));
-    let ViewData::Beliefs(matrix) = text.shown else { panic!("expected the membership matrix") };
+    let ViewData::Beliefs(matrix) = text.view_data else { panic!("expected the membership matrix") };
     for view in sim.iter() {
         for of in sim.iter() {
             let cell = matrix.cells[view.index as usize * 10 + of.index as usize];
@@ -204,8 +204,8 @@ fn cut_paths_and_node_faults_match_lab() {
     let options = ReportOptions { node: Some(3), ..options(ViewRequest::Nothing) };
     let frame = recording.frame(&options);
     assert_eq!(frame.paths, [Path { from: 0, to: 3, state: PathState::CutOneWay }]);
-    assert_eq!((frame.spread.cut, frame.spread.paths_cut), (false, 1));
-    let facts = frame.text.expect("the data was requested").node.expect("node 3 exists").trouble.facts();
+    assert_eq!((frame.spread.is_partitioned, frame.spread.paths_cut), (false, 1));
+    let facts = frame.text.expect("the data was requested").node.expect("node 3 exists").faults.facts();
     let [(_, slow), (_, clock), (_, cut)] = facts.as_slice() else { panic!("{facts:?}") };
     assert_eq!([slow, clock, cut], ["0.500 s", "60.000 s, ahead", "from n0"]);
     recording.seek(2_500_000);
@@ -335,8 +335,8 @@ fn state_is_independent_of_seek_order() {
             || ReportOptions { node: Some(3), ..options(ViewRequest::Lanes((0..10).collect(), 1_000_000)) };
         let mut one = straight.frame(&view());
         let mut other = around.frame(&view());
-        one.turned_us = None;
-        other.turned_us = None;
+        one.restored_us = None;
+        other.restored_us = None;
         // The two recordings reached this playback position by different sequences of seeks, so they return
         // different event lists. Compare only the last event.
         let lines = [&mut one, &mut other].map(|frame| {
@@ -354,11 +354,11 @@ fn seeking_back_discards_and_resends_events() {
     let summary = |recording: &mut Recording| {
         let frame = recording.frame(&options(ViewRequest::Nothing));
         let lines = frame.text.expect("the data was requested").lines;
-        (frame.turned_us, lines.len(), lines.last().map(|line| line.at_us))
+        (frame.restored_us, lines.len(), lines.last().map(|line| line.at_us))
     };
     recording.seek(1_600_000);
-    let (turned_us, count, last_us) = summary(&mut recording);
-    assert!(turned_us.is_none());
+    let (restored_us, count, last_us) = summary(&mut recording);
+    assert!(restored_us.is_none());
     assert!(count > 50);
     assert!(last_us.is_some_and(|us| us <= 1_600_000));
     recording.seek(600_000);
@@ -395,7 +395,7 @@ fn single_node_trace_shows_its_view_and_reports_gaps() {
     recording.seek(400_000);
     let frame = recording.frame(&options(ViewRequest::Beliefs(0)));
     assert_eq!(frame.marks[0].state, NodeState::Down, "the state comes from the recorded node's view");
-    let ViewData::Beliefs(matrix) = frame.text.expect("the data was requested").shown else {
+    let ViewData::Beliefs(matrix) = frame.text.expect("the data was requested").view_data else {
         panic!("the data was requested")
     };
     assert_eq!(
@@ -532,7 +532,7 @@ fn active_count_tracks_membership_changes() {
         recording.seek(to_us);
         for who in 0..10 {
             let active = (0..10)
-                .filter_map(|of| recording.cluster.belief(who, of))
+                .filter_map(|of| recording.cluster.member_status(who, of))
                 .filter(|status| status.is_active());
             assert_eq!(recording.cluster.active(who), active.count() as u32, "{who} at {to_us}");
         }

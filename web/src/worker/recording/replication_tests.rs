@@ -91,7 +91,7 @@ fn expired_session() -> Cluster {
 #[test]
 fn expiry_after_crash_of_writer_is_not_a_write() {
     let mut recording = expired_session().open();
-    assert_eq!(recording.summary().opens_us, 3_000_000);
+    assert_eq!(recording.summary().initial_position_us, 3_000_000);
     recording.seek(u64::MAX);
     let frame = recording.frame(&options(ViewRequest::Nothing));
     assert_eq!((frame.spread.informed, frame.spread.up, frame.spread.complete_us), (2, 2, None));

@@ -62,7 +62,7 @@ pub(super) fn replication(
             TraceEvent::Node(Event::Changed { key, kind, from: None }) => {
                 let request = request_of(records, index);
                 if request != Some(ChangeCause::Write) || *kind != Kind::Register {
-                    run.irregular.insert(key);
+                    run.non_register_keys.insert(key);
                 }
                 if let Some(cause) = request {
                     run.write(
@@ -98,7 +98,7 @@ struct Run<'a> {
     contexts: Vec<Recent>,
     has_true_clocks: bool,
     /// The keys that are not registers, or that have been deleted or have expired.
-    irregular: BTreeSet<&'a Key>,
+    non_register_keys: BTreeSet<&'a Key>,
 }
 
 impl Run<'_> {
@@ -125,7 +125,7 @@ impl Run<'_> {
     fn receive(&mut self, key: &Key, receipt: Receipt, sent_us: u64) {
         let node = &self.nodes[receipt.node as usize];
         let sender = &self.nodes[receipt.from as usize];
-        let is_register = !self.irregular.contains(key);
+        let is_register = !self.non_register_keys.contains(key);
         let (mut candidates, mut excluded, mut value_us): (Recent, Recent, _) = (0, node.has, None);
         let recent = (0..Recent::BITS).zip(self.writes.iter().zip(&self.contexts).rev());
         for (age, (write, context)) in recent.filter(|(_, (write, _))| write.key == *key) {

@@ -7,7 +7,7 @@ use crate::protocol::event_text::{self, Line, Topic};
 use crate::protocol::paths::{NameList, NodeFaults, PATHS_MAX, Path, PathState, cut_paths};
 use crate::protocol::{
     Arrival, BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
-    NodeInternals, NodeState, ReportOptions, Row, Spread, Text, Totals,
+    NodeInternals, NodeState, ReportOptions, Row, Spread, Suspect, Text, Totals,
 };
 use crate::worker::recording::without_facts::request_of;
 use crate::worker::simulation::missing_write;
@@ -28,17 +28,21 @@ const PLAIN_MAX: usize = 150;
 /// Maximum number of in-flight messages that the cluster diagram draws, to limit clutter.
 pub(crate) const FLIGHTS_MAX: usize = 4_000;
 
-/// The member statuses, in the order in which [`NodeInternals::believed`] counts them.
+/// The member statuses, in the order in which [`NodeInternals::status_counts`] counts them.
 pub(crate) const STATUSES: [Status; 6] =
     [Status::Alive, Status::Joining, Status::Suspect, Status::Down, Status::Leaving, Status::Left];
 
 /// Builds a `Frame` of the cluster's current state, with the optional data that `options` requests.
 pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
     let pending = std::mem::take(&mut timeline.pending);
-    let course = (pending.branches || pending.series).then(|| Box::new(branch_data(timeline)));
-    // If `course` is present, it contains all chart samples and operations of the current history, including
+    let branch_update = (pending.branches || pending.series).then(|| Box::new(branch_data(timeline)));
+    // If `branch_update` is present, it contains all chart samples and operations of the current history, including
     // the new ones. Do not send those a second time.
-    let (samples, done) = if course.is_some() { Default::default() } else { (pending.samples, pending.done) };
+    let (samples, done) = if branch_update.is_some() {
+        Default::default()
+    } else {
+        (pending.samples, pending.applied_operations)
+    };
     let run = &timeline.run;
     let sim = &run.sim;
     let watch = view_data::watch(sim, options);
@@ -55,20 +59,20 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
         next_us: sim.next_at().map(Instant::as_micros),
         took_us: 0,
         marks: sim.iter().map(|view| mark(run, &view, watch)).collect(),
-        held: held(sim),
+        active_members: active_members(sim),
         groups: run.groups.clone(),
         paths: paths(sim, &cut),
         flights,
-        flights_unseen: in_transit.saturating_sub(FLIGHTS_MAX) as u32,
-        landed: view_data::landed(sim, options),
-        landed_from_us: run.landed_from_us(),
+        flights_omitted: in_transit.saturating_sub(FLIGHTS_MAX) as u32,
+        finished_flights: view_data::landed(sim, options),
+        messages_complete_from_us: run.messages_complete_from_us(),
         spread: spread(run, cut.len() as u32),
         samples,
-        done,
-        refused: pending.refused,
+        applied_operations: done,
+        rejection: pending.rejection,
         end_us: timeline.end_us(),
-        turned_us: pending.turned_us,
-        course,
+        restored_us: pending.restored_us,
+        branch_update,
         text: None,
     };
     if options.text {
@@ -83,13 +87,13 @@ fn branch_data(timeline: &Timeline) -> BranchData {
         branches: timeline.branches(),
         current: timeline.current(),
         samples: series.samples().to_vec(),
-        done: series.operations().to_vec(),
+        applied_operations: series.operations().to_vec(),
     }
 }
 
 fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
     let records = timeline.take_records();
-    timeline.run.loss_log.note(&timeline.run.sim, &records);
+    timeline.run.loss_log.record_losses(&timeline.run.sim, &records);
     let run = &timeline.run;
     let sim = &run.sim;
     let watch = view_data::watch(sim, options);
@@ -108,11 +112,12 @@ fn text(timeline: &mut Timeline, options: &ReportOptions) -> Text {
             events: totals.events,
         },
         rows: rows_of(run, watch, first, count, &suspected),
-        suspect: most_suspected(&suspected).map(|(node, by)| (sim.node(node).id.clone(), by)),
+        suspect: most_suspected(&suspected)
+            .map(|(node, peers)| Suspect { node: sim.node(node).id.clone(), peers }),
         node: node.map(|node| Box::new(detail(run, &sim.node(node), watch))),
         lines: lines(&records, &|index| request_of(&records, index)),
         writes: view_data::writes(sim),
-        shown: view_data::view_data(sim, options),
+        view_data: view_data::view_data(sim, options),
         message: options.message.and_then(|id| view_data::message(sim, id)).map(Box::new),
     }
 }
@@ -157,7 +162,7 @@ fn mark(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Mark {
     Mark { state: state(run, view), write: informed.into() }
 }
 
-fn held(sim: &Sim) -> Vec<bool> {
+fn active_members(sim: &Sim) -> Vec<bool> {
     let first = sim.iter().find_map(|view| view.engine).map(Engine::members);
     first.map_or_else(Vec::new, |members| sim.iter().map(|view| members.is_active(view.id)).collect())
 }
@@ -214,8 +219,8 @@ fn spread(run: &Run, paths_cut: u32) -> Spread {
         hops: latest.map_or(0, |watch| watch.hops_max()),
         converged: sim.is_converged(),
         pending: sim.owes_payload(),
-        repairs: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),
-        cut: !run.groups.is_empty(),
+        has_anti_entropy: engines.next().is_some_and(|engine| engine.config().tuning.strategy.repairs()),
+        is_partitioned: !run.groups.is_empty(),
         paths_cut,
     }
 }
@@ -275,11 +280,12 @@ fn detail(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>) -> Detail {
         generation: view.generation,
         state: state(run, view),
         group: run.groups.get(view.index as usize).copied(),
-        trouble: node_faults(&run.sim, view),
-        learned: learned.map(|learned| Arrival { at_us: learned.at.as_micros(), hops: learned.hops }),
+        faults: node_faults(&run.sim, view),
+        arrival: learned.map(|learned| Arrival { at_us: learned.at.as_micros(), hops: learned.hops }),
         path: watch.map(|watch| view_data::path(watch, view.index)).unwrap_or_default(),
-        why: watch.and_then(|watch| missing_write::why(&run.sim, &run.loss_log, watch, view.index)),
-        inside: view.engine.map(|engine| internals(&run.sim, engine, view.clock)),
+        missing_reason: watch
+            .and_then(|watch| missing_write::explain(&run.sim, &run.loss_log, watch, view.index)),
+        internals: view.engine.map(|engine| internals(&run.sim, engine, view.clock)),
         peer_views: diagnostics::peer_views(&run.sim, view),
     }
 }
@@ -293,10 +299,10 @@ fn internals(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
         version: store.version().writes,
         hash: store.version().hash.0,
         entries: store.iter().take(ENTRIES_SHOWN_MAX).map(entry).collect(),
-        entries_unseen: store.len().saturating_sub(ENTRIES_SHOWN_MAX) as u32,
+        entries_omitted: store.len().saturating_sub(ENTRIES_SHOWN_MAX) as u32,
         members: members(sim, engine, now),
-        believed: STATUSES.map(count),
-        beliefs: sim.iter().map(|view| engine.members().status(view.id)).collect(),
+        status_counts: STATUSES.map(count),
+        member_statuses: sim.iter().map(|view| engine.members().status(view.id)).collect(),
         limiter: engine.config().tuning.limiter,
         tokens: engine.tokens(now),
         throttled: engine.stats().throttled,
@@ -337,7 +343,7 @@ fn members(sim: &Sim, engine: &Engine<Store>, now: Instant) -> Vec<MemberLine> {
         status: member.status,
         incarnation: member.incarnation,
         linked: linked.contains(&member.id),
-        silent_us: engine
+        unanswered_us: engine
             .unanswered()
             .find(|(id, _)| **id == member.id)
             .map(|(_, since)| now.since(since).as_micros()),

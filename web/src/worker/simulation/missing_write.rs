@@ -27,7 +27,7 @@ pub struct LossLog {
 
 impl LossLog {
     /// Updates the log from the lost-message events in `records`.
-    pub fn note(&mut self, sim: &Sim, records: &[TraceRecord]) {
+    pub fn record_losses(&mut self, sim: &Sim, records: &[TraceRecord]) {
         self.losses.resize(sim.nodes() as usize, None);
         for record in records {
             let TraceEvent::Lost { to, kind, fate, .. } = &record.event else { continue };
@@ -47,7 +47,7 @@ impl LossLog {
 }
 
 /// Explains why `node` lacks the write that `watch` tracks, or returns `None` if the node has that write.
-pub fn why(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Explanation> {
+pub fn explain(sim: &Sim, loss_log: &LossLog, watch: &Watch, node: u32) -> Option<Explanation> {
     if watch.learned(node).is_some() {
         return None;
     }

@@ -23,7 +23,7 @@ impl Played {
         let at = self.sim.now() + Duration::from_millis(millis);
         self.sim.run_until(at, u32::MAX);
         let records = self.sim.take_trace();
-        self.loss_log.note(&self.sim, &records);
+        self.loss_log.record_losses(&self.sim, &records);
     }
 
     fn act(&mut self, act: Act) {
@@ -35,7 +35,7 @@ impl Played {
     }
 
     fn why(&self, node: u32) -> Option<Explanation> {
-        why(&self.sim, &self.loss_log, self.sim.latest().expect("there was a write"), node)
+        explain(&self.sim, &self.loss_log, self.sim.latest().expect("there was a write"), node)
     }
 
     fn check(&self, node: u32, reason: Reason, because: &str, next: &str) {

@@ -2,7 +2,7 @@
 //! produced by replaying the simulation, because the interactive one computes no hash and keeps only recent
 //! events.
 
-use crate::protocol::{Operation, Record, Replayed};
+use crate::protocol::{Operation, Record, Replayed, TimedOperation};
 use crate::worker::recording::file::lines;
 use crate::worker::simulation::facts::FactLog;
 use crate::worker::simulation::frames;
@@ -54,7 +54,7 @@ fn yaml(scenario: &ExtendedScenario) -> String {
 /// Replays a simulation from its start up to the simulated time `to_us`, to compute its event trace and hash.
 pub(super) fn rerun(
     scenario: Scenario,
-    script: &[(u64, Operation)],
+    script: &[TimedOperation],
     to_us: u64,
     with_lines: bool,
 ) -> Result<Replayed, String> {
@@ -66,7 +66,7 @@ pub(super) fn rerun(
     if with_lines {
         run.sim.keep_watches(u32::MAX);
     }
-    for (at_us, operation) in script.iter().filter(|(at_us, _)| *at_us <= to_us) {
+    for TimedOperation { at_us, operation } in script.iter().filter(|timed| timed.at_us <= to_us) {
         play(&mut run, *at_us);
         // Ignore errors: an operation that is rejected in this replay was also rejected in the original
         // simulation.
@@ -113,7 +113,7 @@ mod tests {
         timeline.advance(5_500_000, u32::MAX, || false);
         let kept = record(&timeline);
         assert_eq!((kept.now_us, kept.rows.len()), (5_500_000, 40));
-        assert!(kept.log.iter().any(|(at_us, _)| *at_us > kept.now_us), "future operations are included");
+        assert!(kept.log.iter().any(|timed| timed.at_us > kept.now_us), "future operations are included");
 
         let replayed = rerun(scenario, &kept.log, kept.now_us, true).expect("the run can be replayed");
         let mut lines = replayed.lines.lines();
@@ -132,18 +132,18 @@ mod tests {
         let increment = |node| Operation::Increment { node, key: "visits".into(), by: 1 };
         let write = |node, value: &str| Operation::Write { node, key: "k".into(), value: value.into() };
         let script = [
-            (500_000, write(0, "a")),
-            (1_000_000, Operation::Cut(vec![3, 4, 5])),
-            (1_100_000, increment(0)),
-            (1_100_000, increment(0)),
-            (1_200_000, write(4, "b")),
-            (1_300_000, Operation::Delete { node: 1, key: "k".into() }),
-            (1_900_000, write(2, "c")),
-            (1_900_000, Operation::Crash(2)),
-            (1_900_000, Operation::Restart(2)),
-            (2_000_000, Operation::Heal),
-            (2_500_000, Operation::Crash(5)),
-            (3_000_000, Operation::RestartWithData(5)),
+            TimedOperation::new(500_000, write(0, "a")),
+            TimedOperation::new(1_000_000, Operation::Cut(vec![3, 4, 5])),
+            TimedOperation::new(1_100_000, increment(0)),
+            TimedOperation::new(1_100_000, increment(0)),
+            TimedOperation::new(1_200_000, write(4, "b")),
+            TimedOperation::new(1_300_000, Operation::Delete { node: 1, key: "k".into() }),
+            TimedOperation::new(1_900_000, write(2, "c")),
+            TimedOperation::new(1_900_000, Operation::Crash(2)),
+            TimedOperation::new(1_900_000, Operation::Restart(2)),
+            TimedOperation::new(2_000_000, Operation::Heal),
+            TimedOperation::new(2_500_000, Operation::Crash(5)),
+            TimedOperation::new(3_000_000, Operation::RestartWithData(5)),
         ];
         let scenario = Scenario { nodes: 6, ..Scenario::default() };
         let lines = rerun(scenario.clone(), &script, 8_000_000, true).expect("a valid run").lines;
@@ -151,10 +151,9 @@ mod tests {
         let mut run = Run::new(scenario).expect("a valid run");
         for at_us in (0..7_000_000).step_by(50_000) {
             play(&mut run, at_us);
-            script
-                .iter()
-                .filter(|(us, _)| *us == at_us)
-                .for_each(|(_, operation)| run.perform(operation).expect("a valid operation"));
+            script.iter().filter(|TimedOperation { at_us: us, .. }| *us == at_us).for_each(
+                |TimedOperation { operation, .. }| run.perform(operation).expect("a valid operation"),
+            );
             recording.seek(at_us);
             for watch in run.sim.watches() {
                 let marks = recording

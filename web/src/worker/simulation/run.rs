@@ -40,7 +40,7 @@ pub(super) struct Run {
     pub(super) left: Vec<bool>,
     /// The number of logged operations that have been applied so far, which is also the index of the next
     /// one.
-    pub(super) done: usize,
+    pub(super) applied_count: usize,
     sample_every_us: u64,
     pub(super) next_sample_us: u64,
     /// The messages that were recently lost, used to explain why a node lacks a write.
@@ -61,7 +61,7 @@ impl Run {
             sim,
             groups: Vec::new(),
             left: vec![false; nodes],
-            done: 0,
+            applied_count: 0,
             sample_every_us,
             next_sample_us: 0,
             loss_log: LossLog::default(),
@@ -74,7 +74,7 @@ impl Run {
 
     /// Returns the simulated time from which the list of delivered or lost messages is complete. This is 0
     /// until the list is full and its oldest messages are discarded.
-    pub(super) fn landed_from_us(&self) -> u64 {
+    pub(super) fn messages_complete_from_us(&self) -> u64 {
         let mut landed = self.sim.landed();
         let is_full = landed.len() >= LANDED_MAX as usize;
         match landed.next() {
@@ -177,7 +177,7 @@ fn point(at: Instant, informed: u32, up: u32, totals: &Totals) -> Sample {
         messages: totals.messages,
         payload: totals.payload_messages,
         bytes: totals.bytes,
-        arrived: totals.payload_arrived,
+        payload_delivered: totals.payload_arrived,
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::protocol::operation::{is_write, name};
 use crate::protocol::series::Series;
-use crate::protocol::{Branch, Operation, Sample};
+use crate::protocol::{Branch, Operation, Sample, TimedOperation};
 use crate::worker::simulation::run::{Moment, Run};
 use rumormill_core::{TraceRecord, sort::sort_by};
 use rumormill_sim::Scenario;
@@ -46,7 +46,7 @@ struct Entry {
     operation: Operation,
     /// Whether the user applied the operation. If `false`, it comes from the script with which the simulation
     /// started.
-    by_hand: bool,
+    is_manual: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -75,11 +75,11 @@ struct Snapshot {
 #[derive(Debug, Default)]
 pub(super) struct PendingUpdates {
     pub(super) samples: Vec<Sample>,
-    pub(super) done: Vec<(u64, Operation)>,
-    pub(super) refused: Option<String>,
+    pub(super) applied_operations: Vec<TimedOperation>,
+    pub(super) rejection: Option<String>,
     /// The time of the earliest snapshot restored since the last report. The events after it are sent to the
     /// UI again.
-    pub(super) turned_us: Option<u64>,
+    pub(super) restored_us: Option<u64>,
     /// Whether an alternative history was added or selected since the last report to the UI.
     pub(super) branches: bool,
     /// Whether playback switched to another history, so that the UI must replace its chart data.
@@ -105,21 +105,19 @@ pub(super) struct Timeline {
     budget_bytes: u64,
     /// The simulation's event count at the last snapshot that was discarded because it did not fit in the
     /// memory budget.
-    unkept: u64,
+    events_at_discard: u64,
     /// The total number of snapshots taken.
     #[cfg(test)]
-    made: u64,
+    snapshots_taken: u64,
     records: Vec<TraceRecord>,
 }
 
 impl Timeline {
-    pub(super) fn new(
-        number: u32,
-        scenario: Scenario,
-        script: Vec<(u64, Operation)>,
-    ) -> Result<Self, String> {
-        let mut log: Vec<Entry> =
-            script.into_iter().map(|(at_us, operation)| Entry { at_us, operation, by_hand: false }).collect();
+    pub(super) fn new(number: u32, scenario: Scenario, script: Vec<TimedOperation>) -> Result<Self, String> {
+        let mut log: Vec<Entry> = script
+            .into_iter()
+            .map(|TimedOperation { at_us, operation }| Entry { at_us, operation, is_manual: false })
+            .collect();
         sort_by(&mut log, |a, b| a.at_us.cmp(&b.at_us));
         let line = BranchState {
             name: FIRST_NAME.to_owned(),
@@ -137,9 +135,9 @@ impl Timeline {
             current: 0,
             snapshots: Vec::new(),
             budget_bytes: KEPT_BYTES,
-            unkept: 0,
+            events_at_discard: 0,
             #[cfg(test)]
-            made: 0,
+            snapshots_taken: 0,
             records: Vec::new(),
         })
     }
@@ -152,7 +150,7 @@ impl Timeline {
 
     /// Takes the initial snapshot if there is none yet. The snapshot is deferred until the simulation first
     /// changes, so that read-only queries do not wait for it.
-    fn begin(&mut self) {
+    fn ensure_first_snapshot(&mut self) {
         if self.snapshots.is_empty() && self.budget_bytes > 0 {
             self.take_snapshot();
         }
@@ -160,7 +158,7 @@ impl Timeline {
 
     /// Returns the furthest simulated time that playback has reached in the current history.
     pub(super) fn end_us(&self) -> u64 {
-        self.line().end.us
+        self.current_branch().end.us
     }
 
     /// Returns the index of the alternative history that is being played.
@@ -180,13 +178,17 @@ impl Timeline {
 
     /// Returns the chart data of the history that is being played.
     pub(super) fn series(&self) -> &Series {
-        &self.line().series
+        &self.current_branch().series
     }
 
     /// Returns the operations of the current history in time order, including those after the playback
     /// position.
-    pub(super) fn log(&self) -> Vec<(u64, Operation)> {
-        self.line().log.iter().map(|entry| (entry.at_us, entry.operation.clone())).collect()
+    pub(super) fn log(&self) -> Vec<TimedOperation> {
+        self.current_branch()
+            .log
+            .iter()
+            .map(|entry| TimedOperation::new(entry.at_us, entry.operation.clone()))
+            .collect()
     }
 
     /// Takes the trace records produced since the last call.
@@ -199,7 +201,7 @@ impl Timeline {
     /// Advances towards `to_us`, stopping early after `events_max` events or when `is_over` returns `true`.
     /// Returns `true` if the simulation reached `to_us`.
     pub(super) fn advance(&mut self, to_us: u64, events_max: u32, is_over: impl Fn() -> bool) -> bool {
-        self.begin();
+        self.ensure_first_snapshot();
         let mut events = 0;
         while self.run.now_us() < to_us {
             let due_us = self.next_due_us().unwrap_or(u64::MAX);
@@ -224,7 +226,7 @@ impl Timeline {
 
     /// Advances by one step: the next simulation event or the next logged operation, whichever comes first.
     pub(super) fn step(&mut self) {
-        self.begin();
+        self.ensure_first_snapshot();
         let next_us = self.run.sim.next_at().map(|at| at.as_micros());
         match self.next_due_us() {
             Some(due_us) if next_us.is_none_or(|next_us| due_us < next_us) => {
@@ -241,7 +243,7 @@ impl Timeline {
 
     /// Rewinds the simulation by one event.
     pub(super) fn step_back(&mut self) {
-        self.begin();
+        self.ensure_first_snapshot();
         let Some(events) = self.run.moment().events.checked_sub(1) else { return };
         let Some(at) = self.snapshot_before(|moment| moment.events <= events) else { return };
         self.restore(at);
@@ -253,7 +255,7 @@ impl Timeline {
     /// Seeks to the simulated time `to_us` in the current history, stopping early if `is_over` returns
     /// `true`. Returns `true` if the simulation reached `to_us`.
     pub(super) fn seek(&mut self, to_us: u64, is_over: impl Fn() -> bool) -> bool {
-        self.begin();
+        self.ensure_first_snapshot();
         let now = self.run.moment();
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             // Restore the snapshot only if the seek goes backwards, or if the snapshot is closer to the
@@ -268,18 +270,18 @@ impl Timeline {
     /// Applies an operation at the current simulated time. If it is rejected, the reason is stored in
     /// `pending.refused` for the next report to the UI.
     pub(super) fn apply(&mut self, operation: Operation) {
-        self.begin();
-        self.pending.refused = None;
-        let is_past = self.run.moment() < self.line().end;
+        self.ensure_first_snapshot();
+        self.pending.rejection = None;
+        let is_past = self.run.moment() < self.current_branch().end;
         if is_past && self.lines.len() >= BRANCHES_MAX {
-            self.pending.refused = Some(format!(
+            self.pending.rejection = Some(format!(
                 "The limit of {BRANCHES_MAX} branches is reached. Start a new run, or go to the end."
             ));
             return;
         }
         let before = self.run.current_sample();
         if let Err(why) = self.run.perform(&operation) {
-            self.pending.refused = Some(why);
+            self.pending.rejection = Some(why);
             return;
         }
         let now = self.run.moment();
@@ -290,10 +292,10 @@ impl Timeline {
             let display_name = |node| self.run.sim.node(node).id.to_string();
             self.branch_off(name(&operation, &display_name), from);
         }
-        let at = self.run.done;
+        let at = self.run.applied_count;
         self.lines[self.current]
             .log
-            .insert(at, Entry { at_us: now.us, operation: operation.clone(), by_hand: true });
+            .insert(at, Entry { at_us: now.us, operation: operation.clone(), is_manual: true });
         self.note_done(operation, before);
     }
 
@@ -304,9 +306,9 @@ impl Timeline {
         let mut refused = None;
         for operation in operations {
             self.apply(operation);
-            refused = refused.or(self.pending.refused.take());
+            refused = refused.or(self.pending.rejection.take());
         }
-        self.pending.refused = refused;
+        self.pending.rejection = refused;
         if more > 0 && self.lines.len() > branches {
             let name = &mut self.lines[self.current].name;
             name.push_str(&format!(" + {more}"));
@@ -315,10 +317,10 @@ impl Timeline {
 
     /// Starts a new branch of the history from the current state, without applying an operation.
     pub(super) fn fork(&mut self) {
-        self.begin();
-        self.pending.refused = None;
+        self.ensure_first_snapshot();
+        self.pending.rejection = None;
         if self.lines.len() >= BRANCHES_MAX {
-            self.pending.refused =
+            self.pending.rejection =
                 Some(format!("The limit of {BRANCHES_MAX} branches is reached. Start a new run."));
             return;
         }
@@ -328,57 +330,57 @@ impl Timeline {
     /// Switches to the alternative history with index `branch`. The simulated time stays the same, unless
     /// that history ends earlier.
     pub(super) fn switch(&mut self, branch: usize, is_over: impl Fn() -> bool) -> bool {
-        self.begin();
+        self.ensure_first_snapshot();
         if branch >= self.lines.len() || branch == self.current {
             return true;
         }
         self.current = branch;
         self.pending.branches = true;
         self.pending.series = true;
-        let to_us = self.run.now_us().min(self.line().end.us);
+        let to_us = self.run.now_us().min(self.current_branch().end.us);
         if let Some(at) = self.snapshot_before(|moment| moment.us <= to_us) {
             self.restore(at);
         }
         self.advance(to_us, u32::MAX, is_over)
     }
 
-    fn line(&self) -> &BranchState {
+    fn current_branch(&self) -> &BranchState {
         &self.lines[self.current]
     }
 
     fn next_due_us(&self) -> Option<u64> {
-        self.line().log.get(self.run.done).map(|entry| entry.at_us)
+        self.current_branch().log.get(self.run.applied_count).map(|entry| entry.at_us)
     }
 
     /// Applies the next operation in the current history's log. Invalid operations stay in the log, and are
     /// rejected again on each replay.
     fn do_next(&mut self) {
-        let Some(entry) = self.line().log.get(self.run.done) else { return };
+        let Some(entry) = self.current_branch().log.get(self.run.applied_count) else { return };
         let operation = entry.operation.clone();
         self.note_steps();
         let before = self.run.current_sample();
         match self.run.perform(&operation) {
             Ok(()) => self.note_done(operation, before),
             Err(why) => {
-                self.run.done += 1;
-                if self.run.moment() >= self.line().end {
-                    self.pending.refused = Some(why);
+                self.run.applied_count += 1;
+                if self.run.moment() >= self.current_branch().end {
+                    self.pending.rejection = Some(why);
                 }
             }
         }
     }
 
     fn note_done(&mut self, operation: Operation, before: Sample) {
-        self.run.done += 1;
+        self.run.applied_count += 1;
         let now = self.run.moment();
-        if now > self.line().end {
+        if now > self.current_branch().end {
             // A write can send messages immediately. Store the traffic counters from before the write, so
             // that those messages count towards the traffic that the write caused.
             if is_write(&operation) {
-                self.note(before);
+                self.record_sample(before);
             }
-            self.lines[self.current].series.extend(&[], &[(now.us, operation.clone())]);
-            self.pending.done.push((now.us, operation));
+            self.lines[self.current].series.extend(&[], &[TimedOperation::new(now.us, operation.clone())]);
+            self.pending.applied_operations.push(TimedOperation::new(now.us, operation));
         }
         self.sample();
         self.extend_branch();
@@ -394,8 +396,9 @@ impl Timeline {
     fn sample(&mut self) {
         self.note_steps();
         let sample = self.run.sample();
-        if self.run.moment() > self.line().end || self.line().series.samples().is_empty() {
-            self.note(sample);
+        if self.run.moment() > self.current_branch().end || self.current_branch().series.samples().is_empty()
+        {
+            self.record_sample(sample);
         }
     }
 
@@ -403,13 +406,13 @@ impl Timeline {
     /// replaying a period that was simulated before, because the chart already has them.
     fn note_steps(&mut self) {
         for (moment, sample) in self.run.take_steps() {
-            if moment > self.line().end {
-                self.note(sample);
+            if moment > self.current_branch().end {
+                self.record_sample(sample);
             }
         }
     }
 
-    fn note(&mut self, sample: Sample) {
+    fn record_sample(&mut self, sample: Sample) {
         let series = &mut self.lines[self.current].series;
         if series.samples().last() != Some(&sample) {
             series.extend(&[sample], &[]);
@@ -425,9 +428,9 @@ impl Timeline {
     }
 
     fn branch_off(&mut self, name: String, from: Moment) {
-        let done = self.run.done;
-        let line = self.line();
-        let planned = line.log[done..].iter().filter(|entry| !entry.by_hand);
+        let done = self.run.applied_count;
+        let line = self.current_branch();
+        let planned = line.log[done..].iter().filter(|entry| !entry.is_manual);
         let log = line.log[..done].iter().chain(planned).cloned().collect();
         let series = line.series.until(from.us);
         let line = BranchState { name, parent: Some(self.current), from, end: from, log, series };
@@ -436,7 +439,7 @@ impl Timeline {
         self.pending.branches = true;
         self.pending.series = true;
         self.pending.samples = Vec::new();
-        self.pending.done = Vec::new();
+        self.pending.applied_operations = Vec::new();
     }
 
     /// Returns the index of the latest snapshot whose position satisfies `will_do`. It searches the current
@@ -444,10 +447,10 @@ impl Timeline {
     fn snapshot_before(&self, will_do: impl Fn(Moment) -> bool) -> Option<usize> {
         let mut best: Option<usize> = None;
         let mut branch = self.current;
-        let mut upto = Moment { us: u64::MAX, events: u64::MAX };
+        let mut lines_until = Moment { us: u64::MAX, events: u64::MAX };
         loop {
             for (at, snapshot) in self.snapshots.iter().enumerate() {
-                let is_on_the_way = snapshot.branch == branch && snapshot.moment <= upto;
+                let is_on_the_way = snapshot.branch == branch && snapshot.moment <= lines_until;
                 let is_later = best.is_none_or(|best| snapshot.moment > self.snapshots[best].moment);
                 if is_on_the_way && is_later && will_do(snapshot.moment) {
                     best = Some(at);
@@ -456,7 +459,7 @@ impl Timeline {
             let line = &self.lines[branch];
             let Some(parent) = line.parent else { return best };
             branch = parent;
-            upto = upto.min(line.from);
+            lines_until = lines_until.min(line.from);
         }
     }
 
@@ -464,8 +467,9 @@ impl Timeline {
         let snapshot = &self.snapshots[at];
         self.run = snapshot.run.clone();
         self.records.clear();
-        let turned_us = self.pending.turned_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
-        self.pending.turned_us = Some(turned_us);
+        let restored_us =
+            self.pending.restored_us.map_or(snapshot.moment.us, |us| us.min(snapshot.moment.us));
+        self.pending.restored_us = Some(restored_us);
         // The snapshot may belong to the history from which the current one was forked. Its index into the
         // operation log is still valid, because both logs are identical up to the fork.
     }
@@ -479,7 +483,7 @@ impl Timeline {
             self.snapshot_before(|moment| moment <= now).map_or(0, |at| self.snapshots[at].moment.events);
         // Measure the distance to the next snapshot from the last one, even if that one was discarded for
         // lack of memory. Otherwise a snapshot that does not fit would be taken and discarded repeatedly.
-        let last = if self.unkept <= now.events { last.max(self.unkept) } else { last };
+        let last = if self.events_at_discard <= now.events { last.max(self.events_at_discard) } else { last };
         if now.events >= last + SPACING_EVENTS && self.run.is_between_times() {
             self.take_snapshot();
         }
@@ -489,7 +493,7 @@ impl Timeline {
     /// does not copy them.
     fn take_snapshot(&mut self) {
         let records = self.run.sim.take_trace();
-        self.run.loss_log.note(&self.run.sim, &records);
+        self.run.loss_log.record_losses(&self.run.sim, &records);
         self.records.extend(records);
         let excess = self.records.len().saturating_sub(crate::worker::simulation::run::RECORDS_MAX as usize);
         self.records.drain(..excess);
@@ -502,16 +506,16 @@ impl Timeline {
         let place = self
             .snapshots
             .partition_point(|kept| (kept.branch, kept.moment) <= (snapshot.branch, snapshot.moment));
-        let made = snapshot.moment;
+        let snapshots_taken = snapshot.moment;
         #[cfg(test)]
         {
-            self.made += 1;
+            self.snapshots_taken += 1;
         }
         self.snapshots.insert(place, snapshot);
         self.measure_snapshots(&[place, place + 1]);
         self.evict_snapshots(self.budget_bytes);
-        if !self.snapshots.iter().any(|kept| (kept.branch, kept.moment) == (self.current, made)) {
-            self.unkept = made.events;
+        if !self.snapshots.iter().any(|kept| (kept.branch, kept.moment) == (self.current, snapshots_taken)) {
+            self.events_at_discard = snapshots_taken.events;
         }
     }
 
@@ -529,7 +533,7 @@ impl Timeline {
     /// when the predecessor does.
     fn measure_snapshots(&mut self, of: &[usize]) {
         for at in 0..self.snapshots.len() {
-            let before = self.before(at);
+            let before = self.previous_snapshot(at);
             if of.contains(&at) || before.is_none_or(|before| before + 1 != at) {
                 let beside = before.map(|before| &self.snapshots[before].run);
                 self.snapshots[at].weight_bytes = self.snapshots[at].run.weight_bytes(beside);
@@ -539,7 +543,7 @@ impl Timeline {
 
     /// Returns the index of the snapshot that precedes snapshot `at`, in the same history or in one from
     /// which that history was forked.
-    fn before(&self, at: usize) -> Option<usize> {
+    fn previous_snapshot(&self, at: usize) -> Option<usize> {
         let mut branch = self.snapshots[at].branch;
         if at > 0 && self.snapshots[at - 1].branch == branch {
             return Some(at - 1);
@@ -563,7 +567,7 @@ impl Timeline {
     /// snapshots and far from the playback position. The initial snapshot is never chosen.
     fn least_useful(&self) -> Option<usize> {
         let here = self.run.moment().events;
-        let far = self.line().end.events.max(here) * 2 + SPACING_EVENTS;
+        let far = self.current_branch().end.events.max(here) * 2 + SPACING_EVENTS;
         let cost = |at: usize| {
             let snapshot = &self.snapshots[at];
             let before = self.snapshots[at - 1].moment.events;

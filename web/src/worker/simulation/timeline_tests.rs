@@ -1,4 +1,5 @@
 use super::*;
+use crate::protocol::TimedOperation;
 use rumormill_sim::Scenario;
 
 fn write(node: u32, value: &str) -> Operation {
@@ -6,7 +7,7 @@ fn write(node: u32, value: &str) -> Operation {
 }
 
 /// Returns a timeline with trace hashing enabled, so that runs can be compared by hash.
-fn timeline(nodes: u32, script: Vec<(u64, Operation)>) -> Timeline {
+fn timeline(nodes: u32, script: Vec<TimedOperation>) -> Timeline {
     let scenario = Scenario { nodes, seed: 9, ..Scenario::default() };
     let mut timeline = Timeline::new(1, scenario, script).expect("a valid scenario");
     timeline.run.sim.set_hashing(true);
@@ -34,11 +35,11 @@ fn fingerprint(timeline: &Timeline) -> (u64, Moment, u64, Vec<u8>) {
 #[test]
 fn seek_reproduces_played_state() {
     let script = vec![
-        (500_000, write(0, "red")),
-        (2_000_000, Operation::Cut((20..40).collect())),
-        (3_000_000, Operation::Crash(7)),
-        (6_000_000, Operation::Heal),
-        (7_000_000, Operation::RestartWithData(7)),
+        TimedOperation::new(500_000, write(0, "red")),
+        TimedOperation::new(2_000_000, Operation::Cut((20..40).collect())),
+        TimedOperation::new(3_000_000, Operation::Crash(7)),
+        TimedOperation::new(6_000_000, Operation::Heal),
+        TimedOperation::new(7_000_000, Operation::RestartWithData(7)),
     ];
     let mut timeline = timeline(40, script);
     let stops: Vec<u64> = (1..=40).map(|n| n * 1_000_000).collect();
@@ -61,7 +62,10 @@ fn seek_reproduces_played_state() {
 
 #[test]
 fn step_back_undoes_one_event() {
-    let mut timeline = timeline(8, vec![(300_000, write(1, "x")), (300_000, Operation::Crash(2))]);
+    let mut timeline = timeline(
+        8,
+        vec![TimedOperation::new(300_000, write(1, "x")), TimedOperation::new(300_000, Operation::Crash(2))],
+    );
     let mut met = Vec::new();
     while timeline.run.now_us() < 600_000 {
         met.push(fingerprint(&timeline));
@@ -80,7 +84,8 @@ fn step_back_undoes_one_event() {
 
 #[test]
 fn operation_in_past_forks_and_keeps_old_branch() {
-    let script = vec![(500_000, write(0, "red")), (4_000_000, write(5, "blue"))];
+    let script =
+        vec![TimedOperation::new(500_000, write(0, "red")), TimedOperation::new(4_000_000, write(5, "blue"))];
     let mut timeline = timeline(12, script.clone());
     play(&mut timeline, 5_000_000);
     timeline.apply(Operation::Crash(3));
@@ -98,7 +103,7 @@ fn operation_in_past_forks_and_keeps_old_branch() {
     assert_ne!(first.0, second.0);
     // The forked history keeps the scripted operations, but not those that the user applied after the time of
     // the fork.
-    let log: Vec<u64> = timeline.log().iter().map(|(at_us, _)| *at_us).collect();
+    let log: Vec<u64> = timeline.log().iter().map(|timed| timed.at_us).collect();
     assert_eq!(log, [500_000, 2_000_000, 4_000_000]);
 
     assert!(timeline.switch(0, || false));
@@ -124,17 +129,17 @@ fn operation_in_past_forks_and_keeps_old_branch() {
 
 #[test]
 fn records_are_resent_from_seek_point() {
-    let mut timeline = timeline(30, vec![(500_000, write(0, "red"))]);
+    let mut timeline = timeline(30, vec![TimedOperation::new(500_000, write(0, "red"))]);
     play(&mut timeline, 30_000_000);
     let whole: Vec<_> = timeline.take_records();
     let samples = timeline.series().samples().to_vec();
     timeline.pending = PendingUpdates::default();
     seek(&mut timeline, 12_345_000);
-    let turned_us = timeline.pending.turned_us.expect("the run was rewound");
+    let restored_us = timeline.pending.restored_us.expect("the run was rewound");
     let again = timeline.take_records();
     let expected: Vec<_> = whole
         .iter()
-        .filter(|record| (turned_us + 1..=12_345_000).contains(&record.at.as_micros()))
+        .filter(|record| (restored_us + 1..=12_345_000).contains(&record.at.as_micros()))
         .cloned()
         .collect();
     assert_eq!(again, expected);
@@ -176,9 +181,13 @@ fn discarded_snapshot_is_not_retaken_repeatedly() {
     }
     let events = timeline.run.moment().events;
     assert_eq!(timeline.snapshot_usage().0, KEPT_MIN);
-    assert!(events > 10 * SPACING_EVENTS, "{events} events, {} snapshots", timeline.made);
-    assert!(timeline.made > 5, "{events} events, {} snapshots", timeline.made);
-    assert!(timeline.made <= events / SPACING_EVENTS + 1, "{} snapshots in {events} events", timeline.made);
+    assert!(events > 10 * SPACING_EVENTS, "{events} events, {} snapshots", timeline.snapshots_taken);
+    assert!(timeline.snapshots_taken > 5, "{events} events, {} snapshots", timeline.snapshots_taken);
+    assert!(
+        timeline.snapshots_taken <= events / SPACING_EVENTS + 1,
+        "{} snapshots in {events} events",
+        timeline.snapshots_taken
+    );
 }
 
 #[test]
@@ -187,7 +196,7 @@ fn zero_budget_takes_no_snapshots() {
     let mut timeline = Timeline::new(1, scenario, vec![]).expect("a valid scenario").with_budget(0);
     play(&mut timeline, 10_000_000);
     timeline.step_back();
-    assert_eq!((timeline.made, timeline.run.now_us()), (0, 10_000_000));
+    assert_eq!((timeline.snapshots_taken, timeline.run.now_us()), (0, 10_000_000));
     assert!(timeline.run.moment().events > 2 * SPACING_EVENTS);
 }
 
@@ -197,11 +206,11 @@ fn branches_are_limited_and_rejection_has_no_effect() {
     play(&mut timeline, 1_000_000);
     seek(&mut timeline, 500_000);
     timeline.apply(Operation::Crash(9));
-    assert!(timeline.pending.refused.take().is_some_and(|why| why.contains("node 9")));
+    assert!(timeline.pending.rejection.take().is_some_and(|why| why.contains("node 9")));
     assert_eq!(timeline.branches().len(), 1);
     for _ in 0..BRANCHES_MAX + 3 {
         timeline.fork();
     }
     assert_eq!(timeline.branches().len(), BRANCHES_MAX);
-    assert!(timeline.pending.refused.is_some());
+    assert!(timeline.pending.rejection.is_some());
 }

@@ -2,8 +2,8 @@
 //! details.
 
 use crate::protocol::{
-    CARRIED_SHOWN_MAX, Flight, Hop, MATRIX_NODES_MAX, Matrix, MatrixCell, MessageLine, MessageRef,
-    ReportOptions, ViewData, ViewRequest, WriteLine,
+    CARRIED_SHOWN_MAX, CarriedWrite, Flight, Hop, HopMessage, MATRIX_NODES_MAX, Matrix, MatrixCell,
+    MessageLine, MessageRef, ReportOptions, ViewData, ViewRequest, WriteLine,
 };
 use rumormill_core::{Engine, Store};
 use rumormill_sim::{InFlight, Learned, Sim, Watch};
@@ -29,13 +29,13 @@ pub(super) fn writes(sim: &Sim) -> Vec<WriteLine> {
 }
 
 pub(super) fn flight(flight: &InFlight) -> Flight {
-    let travels_us = flight.arrives_at.since(flight.sent_at).as_micros();
+    let transit_us = flight.arrives_at.since(flight.sent_at).as_micros();
     Flight {
         // The casts cannot truncate, because the Lab's clusters have far fewer than 65,536 nodes.
         from: flight.from as u16,
         to: flight.to as u16,
         sent_us: flight.sent_at.as_micros(),
-        travels_us: u32::try_from(travels_us).unwrap_or(u32::MAX),
+        transit_us: u32::try_from(transit_us).unwrap_or(u32::MAX),
         payload: flight.kind.is_payload(),
         lost: flight.lost.is_some(),
         id: flight.id,
@@ -67,7 +67,7 @@ pub(super) fn view_data(sim: &Sim, options: &ReportOptions) -> ViewData {
         ViewRequest::Nothing => ViewData::Nothing,
         ViewRequest::Links => ViewData::Links(links(sim)),
         ViewRequest::Propagation => ViewData::Propagation(propagation_tree(sim, watch)),
-        ViewRequest::Beliefs(first) => ViewData::Beliefs(beliefs(sim, *first)),
+        ViewRequest::Beliefs(first) => ViewData::Beliefs(member_statuses(sim, *first)),
         ViewRequest::Writes(first) => ViewData::Writes(write_matrix(sim, *first)),
         ViewRequest::Lanes(lanes, _) => {
             ViewData::Lanes(lanes.iter().map(|lane| Some(learned(*lane)?.at.as_micros())).collect())
@@ -103,7 +103,7 @@ fn rows(sim: &Sim, first: u32) -> impl Iterator<Item = Option<&Engine<Store>>> {
     (first..first.saturating_add(MATRIX_NODES_MAX).min(sim.nodes())).map(|node| sim.node(node).engine)
 }
 
-fn beliefs(sim: &Sim, first: u32) -> Matrix {
+fn member_statuses(sim: &Sim, first: u32) -> Matrix {
     let mut matrix = Matrix { first, columns: rows(sim, first).count() as u32, cells: Vec::new() };
     for engine in rows(sim, first) {
         for node in first..first + matrix.columns {
@@ -136,7 +136,7 @@ pub(super) fn path(watch: &Watch, node: u32) -> Vec<Hop> {
         from: learned.from,
         to,
         at_us: learned.at.as_micros(),
-        by: learned.by,
+        message: learned.by.map(|(kind, cause)| HopMessage { kind, cause }),
     };
     watch.path(node).into_iter().map(hop).filter(|hop| hop.from != hop.to).collect()
 }
@@ -157,7 +157,9 @@ pub(super) fn message(sim: &Sim, requested: MessageRef) -> Option<MessageLine> {
         cause: message.cause,
         number: message.number,
         bytes: message.bytes,
-        carried: carried.map(|carried| (carried.key, carried.what)).collect(),
+        carried_writes: carried
+            .map(|carried| CarriedWrite { key: carried.key, description: carried.what })
+            .collect(),
         writes: message.writes,
         fate: message.lost,
     })

@@ -76,12 +76,12 @@ impl SimWorker {
 
     fn on_simulation(&mut self, command: SimCommand, options: &ReportOptions) -> Report {
         match command {
-            SimCommand::Start { run, scenario, script, goes_back } => {
+            SimCommand::Start { run, scenario, script, is_seekable } => {
                 let timeline = match Timeline::new(run, *scenario, script) {
                     Ok(timeline) => timeline,
                     Err(why) => return Report::Rejected(why),
                 };
-                self.timeline = Some(timeline.with_budget(if goes_back { self.budget_bytes } else { 0 }));
+                self.timeline = Some(timeline.with_budget(if is_seekable { self.budget_bytes } else { 0 }));
                 self.update(options, |_, _| ())
             }
             SimCommand::Fork => self.update(options, |timeline, _| timeline.fork()),

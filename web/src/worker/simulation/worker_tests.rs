@@ -1,6 +1,6 @@
 use super::*;
 use crate::draw::nodes::WriteState;
-use crate::protocol::{NodeState, Operation, decode, encode};
+use crate::protocol::{NodeState, Operation, TimedOperation, decode, encode};
 use rumormill_sim::Scenario;
 use std::cell::Cell;
 
@@ -9,10 +9,10 @@ fn worker() -> SimWorker {
     SimWorker::new(|| 0.0)
 }
 
-fn start(nodes: u32, script: Vec<(u64, Operation)>) -> Request {
+fn start(nodes: u32, script: Vec<TimedOperation>) -> Request {
     let scenario = Scenario { nodes, seed: 3, ..Scenario::default() };
     Request::new(
-        SimCommand::Start { run: 7, scenario: Box::new(scenario), script, goes_back: true },
+        SimCommand::Start { run: 7, scenario: Box::new(scenario), script, is_seekable: true },
         ReportOptions::default(),
     )
 }
@@ -35,7 +35,7 @@ fn text() -> ReportOptions {
 #[test]
 fn frames_report_write_propagation() {
     let mut worker = worker();
-    let begun = frame(worker.execute(start(9, vec![(500_000, write(0, "red"))])));
+    let begun = frame(worker.execute(start(9, vec![TimedOperation::new(500_000, write(0, "red"))])));
     assert_eq!((begun.run, begun.now_us, begun.marks.len(), begun.spread.up), (7, 0, 9, 9));
     let before = frame(
         worker.execute(Request::new(PlaybackCommand::Advance { to_us: 499_999 }, ReportOptions::default())),
@@ -43,18 +43,19 @@ fn frames_report_write_propagation() {
     assert_eq!((before.spread.since_us, before.spread.informed), (None, 0));
     let after = frame(worker.execute(Request::new(PlaybackCommand::Advance { to_us: 5_000_000 }, text())));
     assert_eq!(after.now_us, 5_000_000);
-    assert_eq!(after.done, [(500_000, write(0, "red"))]);
+    assert_eq!(after.applied_operations, [TimedOperation::new(500_000, write(0, "red"))]);
     assert_eq!((after.spread.since_us, after.spread.informed), (Some(500_000), 9));
     assert!(after.spread.converged);
     assert!(after.spread.complete_us > Some(500_000));
-    assert!(after.marks.iter().all(|mark| mark.write == WriteState::Has && mark.state == NodeState::Alive));
+    assert!(after.marks.iter().all(|mark| mark.write == WriteState::Has));
+    assert!(after.marks.iter().all(|mark| mark.state == NodeState::Alive));
     let times: Vec<u64> = after.samples.iter().map(|sample| sample.at_us).collect();
     assert!(times.is_sorted(), "{} samples", times.len());
     assert!(times.len() > 100, "{} samples", times.len());
     let text = after.text.expect("the data was requested");
-    let inside = text.node.expect("node 2 exists").inside.expect("the node is running");
+    let inside = text.node.expect("node 2 exists").internals.expect("the node is running");
     assert_eq!((inside.entries[0].key.as_str(), inside.entries[0].value.as_str()), ("color", "\"red\""));
-    assert_eq!(inside.believed, [9, 0, 0, 0, 0, 0]);
+    assert_eq!(inside.status_counts, [9, 0, 0, 0, 0, 0]);
     assert_eq!(text.rows.iter().map(|row| row.node).collect::<Vec<_>>(), [1, 2]);
 }
 
@@ -62,7 +63,13 @@ fn frames_report_write_propagation() {
 fn tick_length_does_not_affect_result() {
     let counts = [1_000u64, 77_777, 4_000_000].map(|tick_us| {
         let mut worker = worker();
-        worker.execute(start(12, vec![(100_000, write(3, "1")), (900_000, Operation::Crash(5))]));
+        worker.execute(start(
+            12,
+            vec![
+                TimedOperation::new(100_000, write(3, "1")),
+                TimedOperation::new(900_000, Operation::Crash(5)),
+            ],
+        ));
         let mut to_us = 0;
         let mut last = Frame::default();
         while to_us < 4_000_000 {
@@ -107,7 +114,7 @@ fn partition_blocks_write_until_healed() {
         ReportOptions::default(),
     )));
     assert_eq!(cut.groups, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1]);
-    assert!(cut.spread.cut);
+    assert!(cut.spread.is_partitioned);
     worker
         .execute(Request::new(SimCommand::Do { operations: vec![write(0, "x")] }, ReportOptions::default()));
     let parted = frame(
@@ -137,12 +144,12 @@ fn invalid_commands_are_rejected_with_reason() {
             ReportOptions::default(),
         )))
     };
-    assert_eq!(crash(&mut worker).refused, None);
+    assert_eq!(crash(&mut worker).rejection, None);
     let again = crash(&mut worker);
-    assert!(again.refused.is_some_and(|why| why.contains("not running")));
+    assert!(again.rejection.is_some_and(|why| why.contains("not running")));
     assert_eq!(again.marks[1].state, NodeState::Down);
     let still_there = worker.execute(Request::new(PlaybackCommand::Report, ReportOptions::default()));
-    assert_eq!(frame(still_there).refused, None, "a rejection is reported once");
+    assert_eq!(frame(still_there).rejection, None, "a rejection is reported once");
     assert!(matches!(worker.execute(start(0, vec![])), Report::Rejected(_)));
     assert!(
         matches!(
@@ -156,10 +163,10 @@ fn invalid_commands_are_rejected_with_reason() {
 #[test]
 fn node_can_leave_and_restart() {
     let mut worker = worker();
-    worker.execute(start(4, vec![(200_000, Operation::Leave(2))]));
+    worker.execute(start(4, vec![TimedOperation::new(200_000, Operation::Leave(2))]));
     let gone = frame(worker.execute(Request::new(PlaybackCommand::Advance { to_us: 3_000_000 }, text())));
     assert_eq!(gone.marks[2].state, NodeState::Left);
-    assert_eq!(gone.text.and_then(|text| text.node).and_then(|node| node.inside), None);
+    assert_eq!(gone.text.and_then(|text| text.node).and_then(|node| node.internals), None);
     worker.execute(Request::new(
         SimCommand::Do { operations: vec![Operation::Restart(2)] },
         ReportOptions::default(),
@@ -173,14 +180,14 @@ fn node_can_leave_and_restart() {
 #[test]
 fn step_handles_one_event_or_scripted_operation() {
     let mut worker = worker();
-    worker.execute(start(3, vec![(1, write(0, "x"))]));
+    worker.execute(start(3, vec![TimedOperation::new(1, write(0, "x"))]));
     let mut done = 0;
     let mut last_us = 0;
     for _ in 0..20 {
         let step = frame(worker.execute(Request::new(PlaybackCommand::Step, ReportOptions::default())));
         assert!(step.now_us >= last_us);
         last_us = step.now_us;
-        done += step.done.len();
+        done += step.applied_operations.len();
     }
     assert_eq!(done, 1);
 }
@@ -188,7 +195,8 @@ fn step_handles_one_event_or_scripted_operation() {
 #[test]
 fn commands_round_trip_and_garbage_is_rejected() {
     let mut worker = worker();
-    let report: Report = decode(&worker.respond(&encode(&start(5, vec![(9, write(1, "[1,2]"))])))).unwrap();
+    let report: Report =
+        decode(&worker.respond(&encode(&start(5, vec![TimedOperation::new(9, write(1, "[1,2]"))])))).unwrap();
     assert_eq!(frame(report).marks.len(), 5);
     let report: Report = decode(
         &worker.respond(&encode(&Request::new(PlaybackCommand::Advance { to_us: 2_000_000 }, text()))),

@@ -32,7 +32,14 @@ struct Tracked {
     is_former: bool,
     /// The sequence number up to which the connected node has all writes, and the time since which it has been
     /// missing some, in milliseconds on the browser's clock.
-    received: Option<(u32, u64)>,
+    received: Option<ReceivedWrites>,
+}
+
+/// The number of a writer's writes on the connected node, and the time of its first response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct ReceivedWrites {
+    count: u32,
+    since_ms: u64,
 }
 
 /// The writes of the nodes to which the dashboard has been connected.
@@ -68,7 +75,7 @@ impl LostWrites {
     }
 
     /// Returns the former writers whose writes the connected node may be missing.
-    pub fn former(&self) -> impl Iterator<Item = &Writer> {
+    pub fn former_writers(&self) -> impl Iterator<Item = &Writer> {
         self.0.iter().filter(|(_, tracked)| tracked.is_former).map(|(writer, _)| writer)
     }
 
@@ -80,7 +87,10 @@ impl LostWrites {
             .filter(|tracked| tracked.writes.back().is_some_and(|last| last.sequence > count))
         {
             Some(tracked) => {
-                tracked.received = Some((count, tracked.received.map_or(now_ms, |(_, since_ms)| since_ms)))
+                tracked.received = Some(ReceivedWrites {
+                    count,
+                    since_ms: tracked.received.map_or(now_ms, |received| received.since_ms),
+                })
             }
             None => self.dismiss(writer),
         }

@@ -3,7 +3,7 @@
 use super::{LostWrites, Tracked, Write};
 use crate::format::{counted, listed};
 use crate::live::model::state::View;
-use crate::live::model::values::shown;
+use crate::live::model::values::display_text;
 use rumormill_core::{Status, Writer};
 
 /// Time for which the connected node may be missing writes before a warning appears, in milliseconds. Three
@@ -21,8 +21,11 @@ impl LostWrites {
     /// them. Keys that have been overwritten since, or that have the same version anyway, are omitted.
     pub fn warnings(&self, view: &View, now_ms: u64) -> Vec<(Writer, String)> {
         let warning = |(writer, tracked): (&Writer, &Tracked)| {
-            let (count, _) =
-                tracked.received.filter(|(_, since_ms)| now_ms.saturating_sub(*since_ms) >= GRACE_MS)?;
+            let received = tracked.received?;
+            if now_ms.saturating_sub(received.since_ms) < GRACE_MS {
+                return None;
+            }
+            let count = received.count;
             let node = &writer.node;
             let own = view.node()?;
             let member = view.members.get(node).map(|member| &member.view);
@@ -60,7 +63,7 @@ impl LostWrites {
 impl Write {
     fn describe(&self) -> String {
         let Some(entry) = &self.entry else { return format!("the delete of “{}”", self.key) };
-        let mut value = shown(&entry.value);
+        let mut value = display_text(&entry.value);
         if let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX) {
             value.replace_range(end.., "…");
         }
@@ -115,7 +118,7 @@ mod tests {
     }
 
     fn warnings(view: &mut View, received: u32, now_ms: u64) -> String {
-        assert!(view.queries.lost_writes.former().eq([&writer("a")]));
+        assert!(view.queries.lost_writes.former_writers().eq([&writer("a")]));
         view.queries.lost_writes.on_received(&writer("a"), received, now_ms);
         view.queries.lost_writes.warnings(view, now_ms).into_iter().map(|(_, text)| text).collect()
     }
@@ -132,7 +135,7 @@ mod tests {
         );
         assert!(warnings(view, 2, 5_000).starts_with("b is missing writes from a: “color” = 0. "));
         assert_eq!(warnings(view, 4, 6_000), "");
-        assert_eq!(view.queries.lost_writes.former().count(), 0, "polling stops");
+        assert_eq!(view.queries.lost_writes.former_writers().count(), 0, "polling stops");
     }
 
     #[test]
