@@ -26,3 +26,5 @@ pub mod live;
 pub mod app;
 #[cfg(test)]
 mod released;
+#[cfg(test)]
+mod nightly;

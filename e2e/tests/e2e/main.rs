@@ -20,3 +20,5 @@ mod live;
 /// Accessibility and layout checks.
 mod page_checks;
 mod offline;
+/// The size of long tests.
+mod nightly;

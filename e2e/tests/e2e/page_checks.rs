@@ -1,6 +1,7 @@
 //! Checks that apply to every page at every size: accessibility (axe-core), horizontal overflow, and the size
 //! of touch targets.
 
+use crate::nightly::is_nightly;
 use rumormill_e2e::{Browser, Viewport, settings, until};
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
@@ -89,8 +90,8 @@ pub(crate) async fn with_axe(browser: &Browser) {
     browser.script(&axe, vec![]).await;
 }
 
-/// Checks accessibility and layout in each configuration, and takes screenshots. Call [`with_axe`] first.
-/// Leaves the browser in the desktop configuration.
+/// Checks accessibility and layout in each configuration. The nightly run also takes screenshots. Call
+/// [`with_axe`] first. Leaves the browser in the desktop configuration.
 pub(crate) async fn check(browser: &Browser, name: &str) {
     for (viewport, place) in VIEWPORTS {
         let name = format!("{name}-{place}");
@@ -98,7 +99,9 @@ pub(crate) async fn check(browser: &Browser, name: &str) {
         let found = browser.client().execute_async(CHECK, vec![]).await.expect("failed to run axe-core");
         assert_eq!(found, Value::Array(Vec::new()), "{name}");
         check_size(browser, viewport, &name).await;
-        browser.screenshot(&name).await;
+        if is_nightly() {
+            browser.screenshot(&name).await;
+        }
     }
     browser.viewport(Viewport::DESKTOP).await;
 }

@@ -173,6 +173,7 @@ pub fn read(query: &str) -> (Setup, bool) {
 mod tests {
     use super::*;
     use crate::compare::summary::cells;
+    use crate::nightly::is_nightly;
     use crate::worker::batch::queue::Queue;
     use crate::worker::batch::queue::tests::work;
 
@@ -201,7 +202,8 @@ mod tests {
     #[test]
     fn hybrid_is_near_fastest_and_cheapest_with_repair() {
         let mut queue = Queue::default();
-        queue.schedule(plans(&Setup::default()).expect("a valid setup"), 10);
+        let seeds = if is_nightly() { 10 } else { 3 };
+        queue.schedule(plans(&Setup::default()).expect("a valid setup"), seeds);
         work(&mut queue, 1);
         let cells: Vec<_> =
             cells(&queue).into_iter().map(|cell| cell.expect("every cell has a result")).collect();

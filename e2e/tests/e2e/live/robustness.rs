@@ -9,6 +9,7 @@ use super::page::{
     wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
+use crate::nightly::is_nightly;
 use rumormill_e2e::{Browser, FileServer, settings, until};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -263,8 +264,8 @@ async fn blocked_storage_is_reported_and_page_still_works() {
     browser.assert_quiet_console().await;
 }
 
-/// Sends an hour of updates, one per second, in about 20 seconds. Memory use does not depend on the machine's
-/// load, so the test can assert that it stops growing.
+/// Sends one update per accelerated second, for 25 minutes or, in the nightly run, for an hour. Memory use does not
+/// depend on the machine's load, so the test can assert that it stops growing.
 #[tokio::test]
 async fn an_hour_of_a_live_view_does_not_grow() {
     let behaviour = Behaviour { every: SECOND, records: 20, step_us: 1_000_000, ..Behaviour::default() };
@@ -278,7 +279,8 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     show_events(&browser).await;
     let mut taken = Vec::new();
     // The page's traffic history is full after ten minutes, so the baseline is taken later.
-    for seconds in [900, 1_200, 1_800, 2_400, 3_000, 3_600] {
+    let duration_s = if is_nightly() { 3_600 } else { 1_500 };
+    for seconds in (900..=duration_s).step_by(300) {
         until_updates_sent(&mock, seconds, LIMIT * 3).await;
         let figures = at_rest(&browser).await;
         println!("after {seconds} s: {figures:?}");
@@ -286,7 +288,7 @@ async fn an_hour_of_a_live_view_does_not_grow() {
     }
     let first = &taken[0];
     let last = &taken[taken.len() - 1];
-    println!("an hour at {} times real speed: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
+    println!("{duration_s} s at {} times real speed: from {first:?} to {last:?}", 1_000 / SECOND.as_millis());
     // Allows two WebAssembly pages for differences in heap layout.
     assert!(last.wasm <= first.wasm + 2 * 65_536, "the dashboard's memory grew: {taken:?}");
     assert!(last.elements < first.elements + 500, "{taken:?}");

@@ -6,7 +6,7 @@ use super::page::{
     wait_for_count, wait_for_element, wait_for_member_count, wait_for_row, wait_for_state, wait_for_text,
 };
 use crate::lab::page::{by_testid, click};
-use crate::page_checks::{check, check_size, with_axe};
+use crate::page_checks::{check, check_layout, check_size, with_axe};
 use rumormill_e2e::{Browser, Viewport, until};
 use serde_json::json;
 
@@ -47,7 +47,12 @@ async fn every_view_shows_key_replication_and_is_accessible() {
         })
         .await;
         wait_for_row(&browser, ".live-graph [role=option]", &["n2", "same version"]).await;
-        check(&browser, &format!("live-{name}")).await;
+        // The other views differ from the ring only in their canvas and caption.
+        if name == "ring" {
+            check(&browser, "live-ring").await;
+        } else {
+            check_layout(&browser, &format!("live-{name}")).await;
+        }
     }
     view(&browser, "matrix").await;
     wait_for_element(&browser, &by_testid("live-matrix-row")).await;

@@ -1,5 +1,6 @@
 use super::*;
 use crate::draw::nodes::WriteState;
+use crate::nightly::is_nightly;
 use crate::protocol::paths::{Path, PathState};
 use crate::protocol::{MatrixCell, NodeState, ReportOptions, ViewData, ViewRequest};
 use crate::worker::recording::matching::Transfer;
@@ -269,7 +270,8 @@ fn partition_and_heal_produce_no_phantom_messages() {
     // counts those that the recording shows.
     let mut held = 0;
     let mut all = 0;
-    for seed in 1..=8 {
+    let seeds = if is_nightly() { 8 } else { 2 };
+    for seed in 1..=seeds {
         let scenario = cut_and_healed(seed);
         let (text, _) = traced(&scenario);
         let recording = opened(&text);

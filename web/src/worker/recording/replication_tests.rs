@@ -1,6 +1,7 @@
 //! Tests of the writes and receipts that Replay shows, with and without facts.
 
 use super::*;
+use crate::nightly::is_nightly;
 use WriteState::{Has, Lacks, Unknown};
 use serde_json::{Value, json};
 
@@ -225,7 +226,8 @@ fn write_without_effect_is_not_tracked() {
 #[test]
 fn simulator_recording_without_facts_is_never_wrong() {
     let mut judged = [0; 2];
-    for seed in 0..200 {
+    let seeds = if is_nightly() { 200 } else { 30 };
+    for seed in 0..seeds {
         let mut rng = rumormill_core::rng::Rng::new(seed);
         let act = |turn: u64| {
             let node = rng.below(5) as u32;
@@ -263,5 +265,5 @@ fn simulator_recording_without_facts_is_never_wrong() {
             }
         }
     }
-    assert!(judged.iter().all(|count| *count > 2_000), "{judged:?}");
+    assert!(judged.iter().all(|count| *count > 10 * seeds), "{judged:?}");
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::nightly::is_nightly;
 use crate::protocol::TimedOperation;
 use rumormill_sim::Scenario;
 
@@ -150,12 +151,15 @@ fn records_are_resent_from_seek_point() {
 
 #[test]
 fn snapshots_are_bounded_and_dense_near_position() {
-    let mut timeline = timeline(400, vec![]);
+    let divisor = if is_nightly() { 1 } else { 4 };
+    let budget = KEPT_BYTES / u64::from(divisor * divisor);
+    let mut timeline = timeline(400 / divisor, vec![]).with_budget(budget);
     for second in 1..=120 {
         play(&mut timeline, second * 1_000_000);
     }
     let (snapshots, bytes) = timeline.snapshot_usage();
-    assert!(bytes <= KEPT_BYTES, "{snapshots} snapshots of {bytes} bytes");
+    assert!(timeline.snapshots_taken as usize > snapshots, "the budget was never reached");
+    assert!(bytes <= budget, "{snapshots} snapshots of {bytes} bytes");
     assert!(snapshots >= 20, "{snapshots} snapshots of {bytes} bytes");
     let events: Vec<u64> = timeline.snapshots.iter().map(|copy| copy.moment.events).collect();
     let end = timeline.run.moment().events;
