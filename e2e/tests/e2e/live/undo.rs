@@ -63,6 +63,8 @@ async fn overview_undoes_a_new_key_and_prefix_rollback_follows_its_preview() {
     wait_for_text(&browser, "live-incident", &["shop is down", "shop/flag", "+ true"]).await;
     confirm(&browser, "live-undo").await;
     assert_eq!(cluster.get(0, "keys/shop%2Fflag").await, None);
+    wait_for_text(&browser, "live-incident", &["shop/flag", "no longer in effect"]).await;
+    wait_for_count(&browser, &by_testid("live-undo"), 0).await;
 
     open_tab(&browser, "events").await;
     click(&browser, "live-undo-prefix").await;

@@ -22,11 +22,13 @@ pub(super) struct Rows {
     screen: Rc<Screen>,
     /// The IDs of the rows that are not in their initial state.
     toggled: UseStateHandle<Set<String>>,
+    /// Whether the rows have buttons that roll them back.
+    pub offers_undo: bool,
 }
 
 #[hook]
 pub(super) fn use_rows(screen: &Rc<Screen>) -> Rows {
-    Rows { screen: Rc::clone(screen), toggled: use_state(Set::new) }
+    Rows { screen: Rc::clone(screen), toggled: use_state(Set::new), offers_undo: true }
 }
 
 impl Rows {
@@ -112,6 +114,9 @@ impl Rows {
     }
 
     fn undo_button(&self, undo: Undo) -> Html {
+        if !self.offers_undo {
+            return Html::default();
+        }
         let (label, testid) = match undo {
             Undo::Change { .. } => ("Roll back", "live-undo"),
             Undo::Prefix { .. } => ("Roll back prefix", "live-undo-prefix"),

@@ -110,7 +110,7 @@ pub(super) struct PrecedingProps {
 #[component]
 pub(super) fn PrecedingChanges(PrecedingProps { screen, since_us, services }: &PrecedingProps) -> Html {
     let list = use_changes(screen, "", Some(*since_us));
-    let rows = use_rows(screen);
+    let mut rows = use_rows(screen);
     let Some(Ok(ChangeList { enabled: true, changes, .. })) = list.as_deref() else { return Html::default() };
     let recent: Vec<_> = changes.iter().filter(|change| change.at_us + PRECEDING_US >= *since_us).collect();
     let Some(cause) = likely_cause(&recent, services) else {
@@ -119,6 +119,10 @@ pub(super) fn PrecedingChanges(PrecedingProps { screen, since_us, services }: &P
     let mut title = format!("Changed {} before", age(since_us.saturating_sub(cause[0].at_us) / 1_000));
     if recent.len() > cause.len() {
         title += &format!(", among {}", counted(recent.len(), "recent change", "recent changes"));
+    }
+    if cause.iter().all(|change| change.state == VersionState::Replaced) {
+        title += ", and no longer in effect";
+        rows.offers_undo = false;
     }
     related(title, rows.row(&cause, true))
 }
