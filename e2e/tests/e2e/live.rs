@@ -17,6 +17,7 @@ mod partition;
 mod propagation;
 mod replay;
 mod robustness;
+mod rollouts;
 mod sign_in;
 mod topology;
 mod undo;

@@ -31,9 +31,20 @@ impl Api {
         body: Option<Value>,
         done: Callback<Result<String, String>>,
     ) {
+        self.send_text(method, route, body.map(|body| body.to_string()), done);
+    }
+
+    /// Like [`Api::send`], but takes JSON text, in which numbers keep all their digits.
+    pub(super) fn send_text(
+        &self,
+        method: &'static str,
+        route: &str,
+        body: Option<String>,
+        done: Callback<Result<String, String>>,
+    ) {
         let url = self.address.api_url(route);
         let token = self.token.clone();
-        let body = body.map(|body| body.to_string());
+
         spawn_local(async move {
             done.emit(match http::request(method, &url, token.as_deref(), body.as_deref()).await {
                 None => Err("the request failed or was blocked by the browser".to_owned()),

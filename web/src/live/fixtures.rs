@@ -1,6 +1,7 @@
 //! Sample statuses, members, entries and server messages for Live's tests.
 
 use rumormill_api::exact::{EntryView, ServerMessage};
+use rumormill_api::rollouts::{RolloutState, RolloutView};
 use rumormill_api::{
     InstanceView, MemberView, Protection, ReportView, ServiceView, StatusView, StoreView, Totals,
 };
@@ -126,4 +127,13 @@ pub(super) fn instance(node: &str, name: &str, health: Health) -> InstanceView {
     let reason = String::new();
     let tags = Default::default();
     ServiceView { node: id(node), name, health, reason, address: None, port: None, tags, ttl_ms: None }.into()
+}
+
+/// Returns a response to `GET rollouts` with one rollout, which is an incident.
+pub(super) fn failed_rollouts(key: &str) -> String {
+    let mut rollout = RolloutView::default();
+    rollout.key = key.to_owned();
+    rollout.state = RolloutState::Failed;
+    rollout.is_incident = true;
+    serde_json::json!({ "rollouts": [rollout], "omitted": 0 }).to_string()
 }

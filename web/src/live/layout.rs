@@ -223,7 +223,7 @@ fn tab_bar(screen: &Screen) -> Html {
         let (count, what, severity) = match tab {
             Tab::Nodes => (summary.nodes - summary.nodes_up, "not up", summary.nodes_severity()),
             Tab::Services => (summary.instances.failing(), "failing instances", summary.services_severity()),
-            Tab::Events => (summary.failure_count(), "open", summary.severity(&|_| true)),
+            Tab::Events => (summary.failure_count(), "open", summary.worst_severity()),
             _ => (0, "", Severity::Info),
         };
         let class = classes!("live-count", "num", tone(severity, Tone::Still).class());

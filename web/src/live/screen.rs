@@ -60,6 +60,12 @@ impl Screen {
         if self.view().has_facts() { self.admin_api().cloned() } else { None }
     }
 
+    /// Returns the API if the session may start and abort rollouts, and the connected node has listed them.
+    pub(super) fn rollout_api(&self) -> Option<&Api> {
+        let is_supported = self.view().queries.rollouts.list.is_some();
+        if is_supported && self.claims.role >= Role::Write { self.api.as_ref() } else { None }
+    }
+
     /// Returns a callback that stores its text in a field of the link.
     pub(super) fn filter(&self, field: fn(&mut Link) -> &mut String) -> Callback<String> {
         self.on.reform(move |text| Msg::Filter(field, text))

@@ -28,11 +28,13 @@ const WRITE_DEADLINE_US: u64 = 5_000_000;
 /// was suspended. A background tab ticks once per second, and later only once per minute.
 const TICK_MAX_MS: u64 = 1_000;
 
-/// An event from a socket or an HTTP probe, which must be passed to [`Session::on_event`].
+/// An event from a socket or an HTTP request, which must be passed to [`Session::on_event`].
 #[derive(Debug)]
 pub enum SessionEvent {
     Socket(SocketEvent),
     Probed(Probe),
+    /// The body of the response to `GET rollouts`, or an error message.
+    Rollouts(Result<String, String>),
 }
 
 /// A shared handle to the known state of the cluster.
@@ -140,6 +142,7 @@ impl Session {
     pub(super) fn poll(&mut self, demand: Demand<'_>) {
         let due = self.connection.is_live().then(|| self.model.borrow_mut().due_queries(demand, clock_ms()));
         self.send(due.unwrap_or_default());
+        self.poll_rollouts();
     }
 
     /// Queries the connected node's configuration.
@@ -171,6 +174,9 @@ impl Session {
     pub(super) fn on_event(&mut self, attempt: u64, event: SessionEvent) {
         match event {
             _ if attempt != self.attempt => {}
+            SessionEvent::Rollouts(response) => {
+                self.model.borrow_mut().queries.rollouts.on_response(response, clock_ms())
+            }
             SessionEvent::Probed(probe) => self.on_probe(probe),
             SessionEvent::Socket(SocketEvent::Opened) => self.handle(Input::Opened),
             SessionEvent::Socket(SocketEvent::Closed { code, reason }) => {
@@ -216,6 +222,21 @@ impl Session {
                     async move { on_event.emit(SessionEvent::Probed(probe(&address, credential).await)) },
                 );
             }
+        }
+    }
+
+    fn poll_rollouts(&self) {
+        let mut view = self.model.borrow_mut();
+        if !view.is_current() || !view.supports_rollouts() {
+            return;
+        }
+        let writes = view.writes_at(u64::MAX);
+        if view.queries.rollouts.start_request(writes, clock_ms())
+            && let Some(api) = self.api()
+        {
+            let attempt = self.attempt;
+            let done = self.on_event.reform(move |response| (attempt, SessionEvent::Rollouts(response)));
+            api.send("GET", "rollouts", None, done);
         }
     }
 

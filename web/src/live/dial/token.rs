@@ -46,7 +46,8 @@ impl Claims {
         let fields: Vec<&str> = token.strip_prefix(TOKEN_PREFIX)?.split('.').collect();
         let decode = |field: &str| String::from_utf8(BASE64URL_NOPAD.decode(field.as_bytes()).ok()?).ok();
         let (name, prefixes) = match fields[..] {
-            [_, _, _, _, _, name, prefixes, _, ..] => (decode(name)?, prefixes),
+            // A tilde separates the name from the service that the token may stage.
+            [_, _, _, _, _, name, prefixes, _, ..] => (decode(name.split('~').next()?)?, prefixes),
             _ => (String::new(), ""),
         };
         let prefixes = prefixes.split('~').filter(|prefix| !prefix.is_empty()).filter_map(decode).collect();
@@ -79,6 +80,7 @@ mod tests {
         assert_eq!(Claims::of("rmt1.k.admin.1.2.id.bjI.sig"), Some(plain), "a token for one node");
         let scoped =
             Claims { role: Role::Write, name: "bot".into(), prefixes: vec!["a/".into(), "b/".into()] };
+        assert_eq!(Claims::of("rmt1.k.write.1.2.id.Ym90~c2hvcA.YS8~Yi8.sig"), Some(scoped.clone()));
         assert_eq!(Claims::of("rmt1.k.write.1.2.id.Ym90.YS8~Yi8.sig"), Some(scoped));
         assert_eq!(Claims::of("rmc1.code"), None);
     }

@@ -282,3 +282,17 @@ fn text_frame_closes_the_link() {
     );
     assert!(closed);
 }
+
+#[test]
+fn reserved_keys_are_replicated_but_not_shown() {
+    let mut pair = Pair::new();
+    pair.join("c", "tab-1");
+    for key in ["color", "rumormill:rollout:plan:color"] {
+        pair.node.set(&Key::new(key).unwrap(), Value::Json("1".into()), None, pair.now).unwrap();
+        pair.pass(3);
+    }
+    let status = pair.member();
+    assert_eq!(status.store, pair.node.state().version().hash.0);
+    assert_eq!(status.keys, 1);
+    assert_eq!(status.last_change.as_ref().unwrap().key, "color");
+}

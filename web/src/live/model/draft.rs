@@ -196,6 +196,27 @@ impl Draft {
         }
     }
 
+    /// Returns `true` if the key has changed to exactly the draft's value, so that no input remains to be saved.
+    pub fn is_stored_in(&self, entry: &EntryView) -> bool {
+        let has_changed = self.original.as_ref().is_some_and(|original| *original != entry.value);
+        let has_ttl = entry.expires_us.is_some() || self.ttl_s.as_ref().is_some_and(|text| !text.is_empty());
+        has_changed && !has_ttl && entry.kind == Kind::Register && entry.value == self.value()
+    }
+
+    /// Returns `true` if the draft replaces an existing register without a TTL, as a rollout requires.
+    pub fn can_roll_out(&self, view: &View) -> bool {
+        let Some(entry) = view.register(&self.key) else { return false };
+        self.operation == Operation::Set && entry.kind == Kind::Register && entry.expires_us.is_none()
+    }
+
+    /// Returns a message for the user if the input cannot be rolled out.
+    pub fn rollout_error(&self, view: &View) -> Option<String> {
+        if self.ttl_ms(view, 0) != Ok(None) {
+            return Some("A rollout cannot set a TTL. Clear the field.".to_owned());
+        }
+        self.syntax_error(view)
+    }
+
     /// Builds the write command. If the key has changed since editing began, the first call fails with a
     /// warning, and the next call overwrites the value.
     ///
@@ -306,6 +327,9 @@ pub fn hint(draft: &Draft, view: &View) -> String {
         Operation::Increment => "The increments of all nodes add up. A negative number subtracts.".to_owned(),
         _ if is_blank && draft.key.trim().is_empty() => {
             "A value is a string or JSON: 12 is a number, and \"12\" is a string.".to_owned()
+        }
+        Operation::Set if view.queries.rollouts.is_running(&draft.key) => {
+            "Saving cancels the running rollout, and changes all nodes immediately.".to_owned()
         }
         Operation::Set if draft.content.is_empty() => "Will be saved as an empty string.".to_owned(),
         Operation::Set if draft.is_multi_value(view) => {

@@ -189,3 +189,21 @@ fn format_selects_the_type_of_a_new_value() {
     draft.content = "{".to_owned();
     assert!(draft.command(&View::default()).is_err());
 }
+
+#[test]
+fn rollout_needs_an_existing_register_valid_json_and_no_ttl() {
+    let mut stored = entry("k", 1);
+    let mut draft = Draft::editing(&stored, 0);
+    let mut view = View::default();
+    assert!(!draft.can_roll_out(&view));
+    view.entries.insert(("k".to_owned(), Kind::Register), stored.clone());
+    assert!(draft.can_roll_out(&view));
+    assert_eq!(draft.rollout_error(&view), None);
+    draft.content = "{".to_owned();
+    assert!(draft.rollout_error(&view).unwrap().contains("Invalid JSON"));
+    draft.ttl_s = Some("5".to_owned());
+    assert!(draft.rollout_error(&view).unwrap().contains("TTL"));
+    stored.expires_us = Some(1);
+    view.entries.insert(("k".to_owned(), Kind::Register), stored);
+    assert!(!draft.can_roll_out(&view));
+}

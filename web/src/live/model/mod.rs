@@ -20,6 +20,8 @@ pub mod rates;
 pub mod replay;
 pub mod replicas;
 pub mod requests;
+pub mod rollout_form;
+pub mod rollouts;
 pub mod search;
 pub mod services;
 pub mod shortcuts;

@@ -7,6 +7,7 @@ use crate::live::model::lost_writes::LostWrites;
 use crate::live::model::propagation::Propagation;
 use crate::live::model::replay::Gathering;
 use crate::live::model::replicas::Replicas;
+use crate::live::model::rollouts::Rollouts;
 use rumormill_api::exact::{Command, Json, Reply, Request};
 use rumormill_api::incidents::NodeMaintenance;
 use rumormill_api::{
@@ -152,6 +153,7 @@ pub struct Queries {
     /// The nodes that are in maintenance. Nodes before version 0.3.0 report none.
     pub maintenance: Vec<NodeMaintenance>,
     pub lost_writes: LostWrites,
+    pub rollouts: Rollouts,
     /// The time after which the connected node's earlier events must be fetched, in microseconds on its clock.
     pub backfill_after_us: Option<u64>,
     pending: Map<u64, Query>,
@@ -338,6 +340,7 @@ impl Queries {
     /// Abandons all pending queries, because the connection to the node has ended.
     pub fn interrupt(&mut self) {
         self.abandon(&|_| true);
+        self.rollouts.interrupt();
         self.recording = None;
         for result in self.config_results.values_mut().filter(|result| result.is_none()) {
             *result =

@@ -156,6 +156,11 @@ impl View {
         self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.1."))
     }
 
+    /// Returns `true` if the connected node's version has the routes for rollouts.
+    pub fn supports_rollouts(&self) -> bool {
+        self.has_facts() && self.status.as_ref().is_some_and(|status| !status.version.starts_with("0.2."))
+    }
+
     /// Returns all members, sorted by name.
     pub fn members(&self) -> impl Iterator<Item = &MemberView> + Clone {
         self.members.iter().map(|(_, member)| &member.view)

@@ -5,6 +5,7 @@ use crate::live::model::labels::{Severity, short};
 use crate::live::model::members::{Health, MemberRow, SyncStatus};
 use crate::live::model::services::Counts;
 use crate::live::model::state::View;
+use crate::live::model::values::shown_key;
 use rumormill_api::causes::{self, Cause, Group, Input};
 use rumormill_core::NodeId;
 
@@ -17,6 +18,8 @@ pub struct Summary {
     pub instances: Counts,
     /// The incidents, grouped by cause and sorted by impact.
     pub groups: Vec<Group>,
+    /// The number of failed rollouts that are open incidents. They are not among the groups.
+    pub failed_rollouts: usize,
     /// The problems, worst first.
     pub problems: Vec<Problem>,
 }
@@ -51,6 +54,10 @@ impl Summary {
         let failures = groups.iter().filter(|group| group.needs_attention());
         let failures =
             failures.map(|group| Problem { severity: group.severity, text: group.headline.clone() });
+        let rollouts = view.queries.rollouts.incidents().map(|rollout| Problem {
+            severity: Severity::Warning,
+            text: format!("Rollout of {} failed", shown_key(&rollout.key)),
+        });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
@@ -63,7 +70,8 @@ impl Summary {
             nodes_up: expected().filter(|row| row.health.is_up()).count(),
             nodes_in_sync: expected().filter(|row| row.sync.is_in_sync()).count(),
             instances,
-            problems: failures.chain(warnings.into_iter().flatten()).collect(),
+            failed_rollouts: view.queries.rollouts.incidents().count(),
+            problems: failures.chain(rollouts).chain(warnings.into_iter().flatten()).collect(),
             groups,
         }
     }
@@ -75,7 +83,13 @@ impl Summary {
 
     /// Returns the number of open incidents, without maintenance.
     pub fn failure_count(&self) -> usize {
-        self.open().filter(|group| group.needs_attention()).count()
+        self.open().filter(|group| group.needs_attention()).count() + self.failed_rollouts
+    }
+
+    /// Returns the severity of the worst open incident. A failed rollout is a warning, because it reverts itself.
+    pub fn worst_severity(&self) -> Severity {
+        let severity = self.severity(&|_| true);
+        if self.failed_rollouts > 0 { severity.min(Severity::Warning) } else { severity }
     }
 
     /// Returns the severity of the worst open incident that `is_wanted` selects.
@@ -137,7 +151,7 @@ pub fn partition_warning(rows: &[MemberRow]) -> Option<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::fixtures::{id, instance, member, own, reported, snapshot, status};
+    use crate::live::fixtures::{failed_rollouts, id, instance, member, own, reported, snapshot, status};
     use crate::live::model::members::rows;
     use crate::live::model::queries::Report;
     use rumormill_api::{InstanceView, MemberView};
@@ -208,5 +222,20 @@ mod tests {
         assert_eq!(title(&[("b", down), ("c", down), ("d", alive), ("e", alive)]), None);
         let half = title(&[("b", down), ("c", down), ("d", alive), ("e", Status::Left)]);
         assert_eq!(half.as_deref(), Some("a cannot reach 2 of 4 nodes"));
+    }
+
+    #[test]
+    fn failed_rollout_is_an_incident_that_ranks_below_an_outage() {
+        for (health, severity, text, count) in [
+            (Check::Up, Severity::Warning, "Rollout of app/config failed", 1),
+            (Check::Down, Severity::Critical, "shop is down · 1 more", 2),
+        ] {
+            let mut view = view(&[], vec![instance("a", "shop", health)]);
+            view.queries.rollouts.on_response(Ok(failed_rollouts("app/config")), 0);
+            let summary = Summary::new(&view, &rows(&view, 1_000));
+            assert_eq!(summary.status(), (severity, text.to_owned()));
+            assert_eq!(summary.worst_severity(), severity);
+            assert_eq!(summary.failure_count(), count);
+        }
     }
 }

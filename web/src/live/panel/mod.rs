@@ -12,3 +12,5 @@ pub(super) mod code_field;
 pub(super) mod command;
 pub(super) mod diff;
 pub(super) mod undo;
+pub(super) mod start_rollout;
+pub(super) mod waves;

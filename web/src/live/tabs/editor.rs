@@ -13,6 +13,7 @@ use crate::live::msg::Msg;
 use crate::live::panel::cells::{self, first_line};
 use crate::live::panel::code_field::LineNumbers;
 use crate::live::panel::diff::Diff;
+use crate::live::panel::start_rollout::StartRollout;
 use crate::live::screen::{Screen, ScreenProps};
 use crate::live::session::clock_ms;
 use crate::ui::{Button, ButtonKind, Choice, Latest, Segmented, TextField, isolate_bidi, use_latest};
@@ -40,6 +41,7 @@ struct State {
     unsaved_drafts: Vec<UnsavedDraft>,
     /// The latest request that had completed when the selection changed. Its outcome is shown only for its own key.
     seen_request: Option<u64>,
+    shows_rollout_dialog: bool,
 }
 
 /// The draft of a key that is not selected.
@@ -141,7 +143,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             || matches!(request.outcome, Outcome::Pending | Outcome::Unknown)
     };
     let outcomes = view.requests.iter().take(OUTCOMES_MAX).enumerate().filter(is_listed);
-    html! {
+    let form = html! {
         <form class="live-editor" {onsubmit} {onkeydown} {onclick} novalidate=true aria-label="Write">
             <div class="live-editor-row" hidden={!is_new}>
                 <div class="field">
@@ -171,6 +173,7 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
                 }
                 <Button label={verb} kind={ButtonKind::Primary} submits=true disabled={!screen.can_write} testid="live-write-send"
                     title={is_multiline.then_some("Save (Ctrl+Enter)")} />
+                if !is_new { { rollout_button(&state, screen) } }
                 if draft.is_edited && !is_new && is_multiline {
                     <Button label="Discard changes" kind={ButtonKind::Quiet} testid="live-discard" onclick={on_discard} />
                 }
@@ -190,6 +193,37 @@ pub(super) fn Editor(ScreenProps { screen }: &ScreenProps) -> Html {
             { unsaved_changes(draft) }
             <div role="status"><ul class="outcomes">{ for outcomes.map(|(_, request)| outcome(request, &view)) }</ul></div>
         </form>
+    };
+    // Inside the form, Enter in a field of the dialog would save the value on all nodes.
+    html! { <>{ form }{ rollout_dialog(&state, screen) }</> }
+}
+
+fn rollout_button(state: &Latest<State>, screen: &Screen) -> Html {
+    if screen.rollout_api().is_none() || !state.get().draft.can_roll_out(&screen.view()) {
+        return Html::default();
+    }
+    let state = state.clone();
+    let model = screen.model.clone();
+    let onclick = Callback::from(move |()| {
+        state.change(|state| {
+            state.error = state.draft.rollout_error(&model.borrow());
+            state.shows_rollout_dialog = state.error.is_none();
+            // Another client's write must not replace the value that the dialog previews.
+            state.draft.is_edited = true;
+        });
+    });
+    html! { <Button label="Roll out" title="Apply the value in waves, and revert it if a node fails" testid="live-roll-out" {onclick} /> }
+}
+
+fn rollout_dialog(state: &Latest<State>, screen: &Rc<Screen>) -> Html {
+    let State { draft, shows_rollout_dialog, .. } = &*state.get();
+    if !shows_rollout_dialog || screen.link.tab != Tab::Keys {
+        return Html::default();
+    }
+    let state = state.clone();
+    let onclose = Callback::from(move |()| state.change(|state| state.shows_rollout_dialog = false));
+    html! {
+        <StartRollout screen={Rc::clone(screen)} name={draft.key.clone()} value={draft.value()} original={draft.original.clone()} {onclose} />
     }
 }
 
@@ -257,8 +291,10 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
     }
     let entry = key.as_ref().and_then(|key| view.entries_of(key).next());
     let version = entry.map(|entry| entry.version.clone() + entry.value.0.get());
+    // The input is kept during a rollout, so that the user can correct it after a failure. The commit saves it.
+    let is_unsaved = |draft: &Draft| draft.is_edited && !entry.is_some_and(|entry| draft.is_stored_in(entry));
     let is_outdated = |state: &State| {
-        state.loaded_key != *key || (state.loaded_version != version && !state.draft.is_edited)
+        state.loaded_key != *key || (state.loaded_version != version && !is_unsaved(&state.draft))
     };
     if is_outdated(&state.get()) {
         let mut draft = entry.map(|entry| Draft::editing(entry, screen.now_us)).unwrap_or_default();
@@ -274,6 +310,7 @@ fn follow_selection(state: &Latest<State>, screen: &Screen) {
                     state.draft = state.unsaved_drafts.swap_remove(at).draft;
                 }
                 state.is_saving = false;
+                state.shows_rollout_dialog = false;
                 state.seen_request = completed.map(|request| request.id);
             }
             state.error = None;

@@ -3,6 +3,7 @@
 use super::changes::RecentChanges;
 use super::filters::search_field;
 use super::incidents;
+use super::rollouts;
 use crate::format::{counted, time_of_day, when};
 use crate::live::model::events::{Category, Row};
 use crate::live::model::labels::Severity;
@@ -22,7 +23,8 @@ pub(in crate::live) fn EventsTab(ScreenProps { screen }: &ScreenProps) -> Html {
     let changes = html! { <RecentChanges key="changes" screen={Rc::clone(screen)} /> };
     let (first, last) =
         if screen.link.before_us.is_some() { (Some(changes), None) } else { (None, Some(changes)) };
-    html! { <>{ first }{ incidents::panel(screen, None) }{ last }<EventTable screen={Rc::clone(screen)} /></> }
+    let rollouts = rollouts::panel(screen, "Rollouts", &|rollout| !rollout.is_incident);
+    html! { <>{ first }{ incidents::panel(screen, None) }{ rollouts }{ last }<EventTable screen={Rc::clone(screen)} /></> }
 }
 
 #[component]

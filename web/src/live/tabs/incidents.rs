@@ -1,6 +1,7 @@
 //! Renders incidents. Each row is one cause, and expands to its symptoms.
 
 use super::changes::{Conflicts, PrecedingChanges};
+use super::rollouts;
 use crate::format::{age, at_least, natural_order};
 use crate::live::model::values::escape_direction;
 use crate::live::panel::cells::{self, instance_link, node_link, note, service_link, some_of, tone};
@@ -26,10 +27,12 @@ pub(super) fn panel(screen: &Rc<Screen>, node: Option<&NodeId>) -> Html {
         (Some(node), _) => group.nodes().contains(&node),
     };
     let count = screen.summary.groups.iter().filter(|group| is_wanted(group)).count();
+    let has_rollouts = node.is_none() && screen.summary.failed_rollouts > 0;
     let is_loaded = screen.view().queries.incidents.is_loaded();
     html! {
         <Panel title="Incidents" testid="live-incidents">
-            if count == 0 { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
+            if has_rollouts { { rollouts::list(screen, &|rollout| rollout.is_incident, ROWS_MAX) } }
+            if count == 0 && !has_rollouts { { note(if is_loaded { "No incidents." } else { "The node has not reported its incidents." }) } }
             { list(screen, &is_wanted, ROWS_MAX, false) }
             if count > ROWS_MAX { { note(format!("{} more are not shown.", count - ROWS_MAX)) } }
         </Panel>

@@ -5,6 +5,7 @@ use super::history::KeyVersions;
 use super::key_list::KeyList;
 use super::overview::sample_offer;
 use super::replication::replication;
+use super::rollouts;
 use crate::format::age;
 use crate::live::model::labels;
 use crate::live::model::link::Tab;
@@ -49,6 +50,7 @@ pub(in crate::live) fn KeysTab(ScreenProps { screen }: &ScreenProps) -> Html {
                     <div hidden={is_hidden}><Editor screen={Rc::clone(screen)} /></div>
                 </section>
                 if let Some(key) = key && !is_hidden {
+                    { rollouts::panel(screen, "Latest rollout", &|rollout| rollout.key == key) }
                     <KeyVersions screen={Rc::clone(screen)} />
                     { replication(screen, key) }
                 }

@@ -17,4 +17,5 @@ mod incidents;
 mod key_list;
 mod matrix;
 mod replication;
+mod rollouts;
 mod timeline;

@@ -1,7 +1,7 @@
 //! The Overview tab: the open incidents by impact, the last hour, the headline figures and the animated graph.
 
-use super::incidents;
 use super::timeline::Timeline;
+use super::{incidents, rollouts};
 use crate::draw::views::ViewKind;
 use crate::format::{counted, group};
 use crate::live::graph::canvas::Graph;
@@ -15,6 +15,7 @@ use crate::live::panel::cells::{self, key_link, more, node_link, note, service_l
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Panel, Tone};
 use rumormill_api::causes::Group;
+use rumormill_api::rollouts::RolloutState;
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -34,6 +35,7 @@ pub(in crate::live) fn overview(screen: &Rc<Screen>) -> Html {
         <div class="live-overview">
             <div class="live-overview-main">
                 { headline(screen) }
+                { rollouts::panel(screen, "Running rollouts", &|rollout| rollout.state == RolloutState::Running) }
                 <Timeline screen={Rc::clone(screen)} />
                 if is_broken { { service_list(screen) } } else { { graph(screen) } }
                 { resolved(screen) }
@@ -85,7 +87,7 @@ fn figures(screen: &Screen) -> Html {
             { figure(Tab::Services, "instances", "instances passing", of(instances.passing, instances.total()),
                 tone(summary.services_severity(), good_if(instances.total() > 0, Tone::Still))) }
             { figure(Tab::Nodes, "sync", sync_label, of(summary.nodes_in_sync, known), sync_tone) }
-            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(summary.severity(&|_| true), Tone::Good)) }
+            { figure(Tab::Events, "incidents", if open == "1" { "open incident" } else { "open incidents" }, open, tone(summary.worst_severity(), Tone::Good)) }
         </div>
     }
 }
@@ -107,7 +109,8 @@ pub(super) fn sample_offer(screen: &Screen) -> Html {
 /// Renders the open incidents and the nodes' warnings, or states that there are none.
 fn headline(screen: &Rc<Screen>) -> Html {
     let summary = &screen.summary;
-    let hidden = summary.open().count().saturating_sub(OPEN_MAX);
+    let hidden =
+        summary.open().count().saturating_sub(OPEN_MAX) + summary.failed_rollouts.saturating_sub(OPEN_MAX);
     let warnings = screen.rows.iter().filter_map(|row| warning(screen, row)).take(ITEMS_MAX);
     let severity = summary.problems.first().map(|problem| problem.severity.as_str());
     html! {
@@ -123,6 +126,7 @@ fn headline(screen: &Rc<Screen>) -> Html {
             }
             if severity.is_none() { { last_incident(screen) } }
             { incidents::list(screen, &Group::is_open, OPEN_MAX, true) }
+            { rollouts::list(screen, &|rollout| rollout.is_incident, OPEN_MAX) }
             <ul class="live-list">{ for warnings }</ul>
             if hidden > 0 {
                 <a class="live-more" href={screen.link.to(Tab::Events).href()}>{ counted(hidden, "more open incident", "more open incidents") }</a>
@@ -135,6 +139,16 @@ fn last_incident(screen: &Screen) -> Html {
     match screen.summary.groups.iter().filter_map(|group| group.until_us).max() {
         Some(until_us) => {
             note(html! { <>{ "The last incident ended at " }{ cells::time(screen, until_us) }{ "." }</> })
+        }
+        None if screen
+            .view()
+            .queries
+            .rollouts
+            .all()
+            .iter()
+            .any(|rollout| rollout.state == RolloutState::Failed) =>
+        {
+            note("The Events tab lists a rollout that failed earlier.")
         }
         None => note("No earlier incident is recorded."),
     }

@@ -36,7 +36,7 @@ pub(super) fn Timeline(ScreenProps { screen }: &ScreenProps) -> Html {
     html! {
         <Panel title="Last hour" testid="live-timeline" actions={more("All events", &screen.link.to(Tab::Events))}>
             <div class="live-timeline">
-                { lane(screen, "Incidents", start_us, &|period| incidents(&screen.summary.groups, recorded_us, period)) }
+                { lane(screen, "Incidents", start_us, &|period| incidents(screen, recorded_us, period)) }
                 { list.map(|list| lane(screen, "Key changes", start_us, &|period| changes(list, period))) }
                 <p class="live-axis num">
                     { for [0, 20, 40].map(|minutes| html! { <span>{ clock(start_us + minutes * MINUTE_US) }</span> }) }
@@ -64,14 +64,26 @@ fn lane(screen: &Screen, name: &'static str, start_us: u64, cell: &dyn Fn(Range<
     html! { <><span>{ name }</span><div class="live-lane" role="img" aria-label={label}>{ for cells }</div></> }
 }
 
-fn incidents(groups: &[Group], recorded_us: u64, period: Range<u64>) -> Cell {
+fn incidents(screen: &Screen, recorded_us: u64, period: Range<u64>) -> Cell {
+    let groups = &screen.summary.groups;
+    let has_failed_rollout = screen
+        .view()
+        .queries
+        .rollouts
+        .incidents()
+        .any(|rollout| rollout.ended_us.unwrap_or(screen.now_us) < period.end);
+
     let overlaps = |group: &&Group| {
         group.since_us.is_some_and(|since_us| since_us < period.end)
             && group.until_us.is_none_or(|until_us| until_us >= period.start)
     };
     let is_undated =
         |group: &Group| group.needs_attention() && (group.since_us.is_none() || group.began_earlier);
-    match groups.iter().find(overlaps) {
+    let worst = groups.iter().find(overlaps);
+    if has_failed_rollout && !worst.is_some_and(Group::needs_attention) {
+        return Cell { kind: "warning", text: "A rollout failed".to_owned() };
+    }
+    match worst {
         Some(worst) => Cell { kind: worst.severity.as_str(), text: worst.title.clone() },
         None if period.end <= recorded_us || groups.iter().any(is_undated) => {
             Cell { kind: "unknown", text: "not recorded".to_owned() }

@@ -1,0 +1,134 @@
+//! The rollouts that the connected node reports, and the schedule on which they are polled.
+
+use rumormill_api::rollouts::{ParticipantState, RolloutList, RolloutState, RolloutView};
+
+/// Minimum time between a response and the next request, in milliseconds.
+const INTERVAL_MIN_MS: u64 = 1_000;
+
+/// Time after which a list is requested although the store is unchanged, in milliseconds. Incidents end with time.
+const REFRESH_MS: u64 = 15_000;
+
+/// Maximum average rate at which the list is polled, in bytes per millisecond.
+const BYTES_PER_MS: u64 = 100;
+
+#[derive(Debug, Clone, Default)]
+pub struct Rollouts {
+    /// The latest list, or `None` if the node has returned none.
+    pub list: Option<RolloutList>,
+    /// The error of the latest request, if it failed.
+    pub error: Option<String>,
+    /// The node's write count at the latest request.
+    requested_writes: Option<u64>,
+    is_pending: bool,
+    /// The earliest time of the next request, in milliseconds.
+    next_ms: u64,
+}
+
+impl Rollouts {
+    /// Returns `true` if the caller must request the list now. Rollouts advance through writes, so the list rarely
+    /// changes unless the node's write count does.
+    pub fn start_request(&mut self, writes: u64, now_ms: u64) -> bool {
+        if now_ms < self.next_ms {
+            return false;
+        }
+        let needs_refresh = !self.all().is_empty() && now_ms >= self.next_ms + REFRESH_MS;
+        let needs_retry = self.is_pending || self.error.is_some();
+        if self.requested_writes == Some(writes) && !needs_refresh && !needs_retry {
+            return false;
+        }
+        self.requested_writes = Some(writes);
+        self.is_pending = true;
+        self.next_ms = now_ms + REFRESH_MS;
+        true
+    }
+
+    /// Applies the body of a response, or records the error and keeps the previous list.
+    pub fn on_response(&mut self, response: Result<String, String>, now_ms: u64) {
+        self.is_pending = false;
+        self.error = response.and_then(|body| self.replace_list(&body, now_ms)).err();
+    }
+
+    /// Abandons the pending request, because the connection to the node has ended.
+    pub fn interrupt(&mut self) {
+        self.requested_writes = None;
+        self.next_ms = 0;
+    }
+
+    /// Returns the latest rollout of each key: the running ones, and then the newest.
+    pub fn all(&self) -> &[RolloutView] {
+        self.list.as_ref().map_or(&[], |list| &list.rollouts)
+    }
+
+    /// Returns the failed rollouts that are open incidents.
+    pub fn incidents(&self) -> impl Iterator<Item = &RolloutView> {
+        self.all().iter().filter(|rollout| rollout.is_incident)
+    }
+
+    pub fn is_running(&self, key: &str) -> bool {
+        self.all().iter().any(|rollout| rollout.key == key && rollout.state == RolloutState::Running)
+    }
+
+    fn replace_list(&mut self, body: &str, now_ms: u64) -> Result<(), String> {
+        self.list = Some(serde_json::from_str(body).map_err(|error| error.to_string())?);
+        self.next_ms = now_ms + INTERVAL_MIN_MS.max(body.len() as u64 / BYTES_PER_MS);
+        Ok(())
+    }
+}
+
+/// Describes a participant's latest report. After a rollout has stopped, no participant is waiting or soaking.
+pub fn participant_label(participant: ParticipantState, rollout: RolloutState) -> &'static str {
+    let has_stopped =
+        matches!(rollout, RolloutState::Failed | RolloutState::Aborted | RolloutState::Cancelled);
+    match participant {
+        ParticipantState::Waiting if has_stopped => "no report",
+        ParticipantState::Started if has_stopped => "interrupted",
+        _ => participant.as_str(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::fixtures::{failed_rollouts, own, snapshot, status};
+    use crate::live::model::state::View;
+
+    #[test]
+    fn empty_list_is_requested_again_only_after_a_write_or_a_reconnection() {
+        let mut rollouts = Rollouts::default();
+        assert!(rollouts.start_request(1, 0));
+        assert!(!rollouts.start_request(2, 2_000), "a request is pending");
+        rollouts.on_response(Ok(r#"{"rollouts": [], "omitted": 0}"#.to_owned()), 2_000);
+        assert!(!rollouts.start_request(2, 2_001));
+        assert!(!rollouts.start_request(1, 60_000));
+        assert!(rollouts.start_request(2, 60_000));
+        rollouts.interrupt();
+        assert!(rollouts.start_request(2, 60_001));
+        assert!(rollouts.start_request(2, 60_001 + REFRESH_MS), "the request has timed out");
+    }
+
+    #[test]
+    fn failed_refresh_keeps_the_incident_and_is_retried() {
+        for response in [Err("HTTP status 502".to_owned()), Ok("<html>".to_owned())] {
+            let mut rollouts = Rollouts::default();
+            rollouts.start_request(1, 0);
+            rollouts.on_response(Ok(failed_rollouts("app/config")), 0);
+            assert!(rollouts.start_request(1, 60_000));
+            rollouts.on_response(response, 60_000);
+            assert!(rollouts.error.is_some());
+            assert_eq!(rollouts.incidents().count(), 1);
+            assert!(!rollouts.start_request(2, 62_000));
+            assert!(rollouts.start_request(1, 60_000 + REFRESH_MS));
+        }
+    }
+
+    #[test]
+    fn released_nodes_have_no_rollouts() {
+        for (version, expected) in [("0.1.1", false), ("0.2.0", false), ("0.3.0", true), ("0.20.0", true)] {
+            let mut status = status("a", 1);
+            status.version = version.to_owned();
+            let mut view = View::default();
+            view.apply(snapshot(1, status, vec![own("a")]), 0);
+            assert_eq!(view.supports_rollouts(), expected, "{version}");
+        }
+    }
+}

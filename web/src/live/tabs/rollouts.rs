@@ -1,0 +1,93 @@
+//! Lists of rollouts, with their progress and the button that aborts them.
+
+use crate::format::age;
+use crate::live::api::segment;
+use crate::live::model::link::Tab;
+use crate::live::model::values::{escape_direction, shown_key};
+use crate::live::panel::cells::{self, key_link, note, service_link};
+use crate::live::panel::confirm::Confirm;
+use crate::live::panel::waves::waves;
+use crate::live::screen::Screen;
+use crate::ui::{Panel, Tone};
+use rumormill_api::rollouts::{RolloutState, RolloutView};
+use yew::prelude::*;
+
+/// Renders the rollouts that `is_wanted` selects, or nothing if there are none.
+pub(super) fn panel(screen: &Screen, title: &'static str, is_wanted: &dyn Fn(&RolloutView) -> bool) -> Html {
+    let rollouts = &screen.view().queries.rollouts;
+    if rollouts.error.is_none() && !rollouts.all().iter().any(is_wanted) {
+        return Html::default();
+    }
+    let omitted = rollouts.list.as_ref().map_or(0, |list| list.omitted);
+    html! {
+        <Panel {title} testid="live-rollouts">
+            { rollouts.error.as_ref().map(|error| note(format!("Failed to load the rollouts: {error}"))) }
+            { list(screen, is_wanted, usize::MAX) }
+            if omitted > 0 && screen.link.tab == Tab::Events { { note(format!("{omitted} more are not shown.")) } }
+        </Panel>
+    }
+}
+
+/// Renders up to `limit` of the rollouts that `is_wanted` selects.
+pub(super) fn list(screen: &Screen, is_wanted: &dyn Fn(&RolloutView) -> bool, limit: usize) -> Html {
+    let view = screen.view();
+    let wanted = view.queries.rollouts.all().iter().filter(|rollout| is_wanted(rollout));
+    html! { <ul class="live-list">{ for wanted.take(limit).map(|rollout| row(screen, rollout)) }</ul> }
+}
+
+fn row(screen: &Screen, rollout: &RolloutView) -> Html {
+    let is_running = rollout.state == RolloutState::Running;
+    let tone = match rollout.state {
+        _ if rollout.is_incident => Tone::Warn,
+        RolloutState::Running => Tone::Busy,
+        RolloutState::Committed => Tone::Good,
+        _ => Tone::Still,
+    };
+    let author = if rollout.token.is_empty() {
+        String::new()
+    } else {
+        format!(" by {}", escape_direction(&rollout.token))
+    };
+    let checks = if rollout.unchecked { " · unchecked" } else { "" };
+    html! {
+        <li key={rollout.id.as_str()} class="live-rollout" data-testid="live-rollout" data-state={rollout.state.as_str()}>
+            <div class="live-incident-head">
+                <h3>{ "Rollout of " }{ key_link(screen, &rollout.key) }{ " to " }{ service_link(screen, &rollout.service) }</h3>
+                { cells::chip(tone, rollout.state.as_str()) }
+            </div>
+            <div class="live-rollout-facts">
+                <p class="muted">
+                    { "Started " }{ cells::time(screen, rollout.started_us) }
+                    { format!("{author} · soak {} · deadline {}{checks}", age(rollout.soak_ms), age(rollout.deadline_ms)) }
+                </p>
+                if is_running { { abort_button(screen, rollout) } }
+            </div>
+            { failure(rollout) }
+            if is_running || rollout.is_incident || screen.link.tab == Tab::Keys { { waves(rollout) } }
+        </li>
+    }
+}
+
+fn failure(rollout: &RolloutView) -> Html {
+    let Some(failure) = &rollout.failure else { return Html::default() };
+    let label =
+        if rollout.state == RolloutState::Committed { "Too late to prevent the commit" } else { "Reason" };
+    html! {
+        <>
+            <p>{ format!("{label}: {}", escape_direction(&failure.detail)) }</p>
+            if !failure.output.is_empty() { <p class="mono live-rollout-output">{ escape_direction(&failure.output) }</p> }
+        </>
+    }
+}
+
+fn abort_button(screen: &Screen, rollout: &RolloutView) -> Html {
+    let Some(api) = screen.rollout_api().cloned() else { return Html::default() };
+    // The ID prevents the abort of a later rollout, which the user has not seen.
+    let route = format!("rollouts/{}?id={}", segment(&rollout.key), segment(&rollout.id));
+    let action = Callback::from(move |done| api.send("DELETE", &route, None, done));
+    html! {
+        <Confirm label="Abort" question={format!("Abort the rollout of {}?", shown_key(&rollout.key))} testid="live-rollout-abort" {action}>
+            <p>{ "The nodes return to the stable value, unless the rollout commits first." }</p>
+        </Confirm>
+    }
+}
