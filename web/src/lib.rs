@@ -8,6 +8,7 @@ pub mod format;
 pub mod route;
 pub mod address;
 pub mod packed;
+pub mod reserved;
 pub mod browser;
 pub mod theme;
 pub mod draw;

@@ -18,6 +18,10 @@ pub struct Scene {
     pub selected: Option<u32>,
     /// The nodes to which the selected node is connected.
     pub linked: Vec<u32>,
+    /// The nodes whose service is broken.
+    pub broken: Vec<u32>,
+    /// The nodes whose service uses an uncommitted value.
+    pub staged: Vec<u32>,
     /// The hops by which the write whose propagation is shown reached the selected node. Each hop is a pair
     /// of sender and receiver indices.
     pub path: Vec<(u32, u32)>,
@@ -70,10 +74,25 @@ impl Scene {
             !self.is_still,
         ));
         let mut layers = nodes::nodes(&self.nodes, radius);
+        layers.extend(self.service_layers(figure));
         let [observer, selected] = [cluster.observer, self.selected].map(|node| layout.place(node?));
         layers.push(circle(Color::Alive, 1.5, radius + 4.5, observer));
         layers.push(circle(Color::Focus, 2.0, radius + if observer.is_some() { 7.0 } else { 4.5 }, selected));
         [between, layers]
+    }
+
+    fn service_layers(&self, figure: &Figure) -> [Layer; 2] {
+        let layout = &figure.layout;
+        let radius = layout.node_radius;
+        let squares =
+            self.broken.iter().filter_map(|node| layout.place(*node)).map(|at| {
+                (Point::new(at.x - radius, at.y - radius), Point::new(at.x + radius, at.y + radius))
+            });
+        let staged = self.staged.iter().filter_map(|node| layout.place(*node));
+        [
+            layer(Color::Down, 1.0, Ink::Fill, Shapes::Boxes(squares.collect())),
+            layer(Color::Suspect, 1.0, Ink::Stroke(2.5), Shapes::Circles(radius * 1.6, staged.collect())),
+        ]
     }
 
     /// Returns the node or message at `point`. A node directly under the point has priority, then a nearby

@@ -4,7 +4,7 @@
 use crate::format::{group, seconds};
 use crate::lab::model::presets;
 use crate::packed::{pack, unpack};
-use crate::protocol::{Operation, TimedOperation};
+use crate::protocol::TimedOperation;
 use crate::route;
 use crate::setup::Setup;
 use rumormill_sim::scenario::ACTS_MAX;
@@ -172,6 +172,7 @@ impl Recipe {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::Operation;
     use crate::setup::Field;
     use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
     use rumormill_sim::{Latency, Network};

@@ -89,7 +89,7 @@ fn side(sim: &Simulation, ctx: &Context<Lab>, on: &Callback<Action>) -> SideSlot
         },
         _ => html! {
             <HomePanel {setup} {errors} {wants_new_run} preset={sim.origin.preset} own_name={sim.origin.own_name.clone()}
-                is_cut={sim.viewer.latest.spread.has_cuts()} on={on.clone()} />
+                is_cut={sim.viewer.latest.spread.has_cuts()} service={sim.viewer.latest.service.clone()} on={on.clone()} />
         },
     };
     let node_actions = match sim.viewer.state_of_selected() {
@@ -128,14 +128,22 @@ fn summary(sim: &Simulation) -> String {
     )
 }
 
-/// Returns the hint shown on the cluster diagram: either what to try next in the default preset, or how to
-/// start playback.
+/// Returns the hint shown on the cluster diagram: how to start playback, the state of the simulated service,
+/// or what to try next in the default preset.
 fn hint(sim: &Simulation) -> Option<String> {
     if sim.story.is_some() {
         return None;
     }
     if sim.viewer.is_fresh() && sim.viewer.playback.is_idle() {
         return Some(PAUSED_HINT.to_owned());
+    }
+    if let Some(service) = &sim.viewer.latest.service {
+        let rollout = service.rollout_status.as_deref().unwrap_or_default();
+        return Some(format!(
+            "{} of {} machines broken. {rollout}",
+            service.broken.len(),
+            sim.viewer.nodes()
+        ));
     }
     guide(sim)
 }

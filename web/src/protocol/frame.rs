@@ -5,6 +5,7 @@ use crate::draw::nodes::WriteState;
 use crate::protocol::diagnostics::{Explanation, StatusGroup, Timers};
 use crate::protocol::event_text::Line;
 use crate::protocol::operation::TimedOperation;
+use crate::protocol::service::ServiceFrame;
 
 use crate::protocol::paths::{NodeFaults, Path};
 use rumormill_core::event::Fate;
@@ -112,6 +113,8 @@ pub struct Frame {
     pub branch_update: Option<Box<BranchData>>,
     /// The data for the panels and tables, if the UI requested it. It is not needed for animation.
     pub text: Option<Box<Text>>,
+    /// The state of the simulated service, if the run has one.
+    pub service: Option<ServiceFrame>,
 }
 
 /// The branches (alternative histories) of a simulation run, and the current branch's chart data.

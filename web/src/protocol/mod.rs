@@ -1,5 +1,6 @@
 //! The data types exchanged between the UI and the Web Workers that run simulations and play recordings.
 
+pub mod service;
 pub mod operation;
 pub mod frame;
 pub mod diagnostics;

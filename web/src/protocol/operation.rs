@@ -1,5 +1,6 @@
 //! Operations on a simulated cluster, their mapping to simulator actions, and partition groups.
 
+use crate::protocol::service;
 use rumormill_core::{Duration, Tuning};
 use rumormill_sim::{Act, Condition, Latency, Network};
 use serde::{Deserialize, Serialize};
@@ -108,6 +109,13 @@ pub enum Operation {
     RemoveNat(u32),
     /// Restarts a node with its data as an outbound-only node.
     OutboundOnly(u32),
+    /// Starts the simulated [service] on all machines.
+    DeployService,
+    /// Starts a rollout of a new configuration for the service.
+    RollOut {
+        node: u32,
+        value: String,
+    },
 }
 
 /// An operation and its time. Shared Lab URLs encode the fields in this order.
@@ -127,7 +135,7 @@ impl TimedOperation {
 /// An operation in the simulator's terms.
 pub(crate) enum SimInput {
     Act(Act),
-    Condition(Condition),
+    Conditions(Vec<Condition>),
 }
 
 /// The latency between network zones, in microseconds. It is noticeably above the Lab's default latency of
@@ -145,9 +153,15 @@ pub fn even_zones(count: u32, nodes: u32) -> Operation {
 pub(crate) fn to_sim_input(operation: &Operation, groups: &[u8]) -> SimInput {
     let json = |value: &str| serde_json::from_str(value).unwrap_or_else(|_| value.into());
     let act = match operation {
-        Operation::Nat(node) => return SimInput::Condition(Condition::Nat { nodes: vec![*node] }),
-        Operation::RemoveNat(node) => return SimInput::Condition(Condition::Public { node: *node }),
-        Operation::OutboundOnly(node) => return SimInput::Condition(Condition::OutboundOnly { node: *node }),
+        Operation::DeployService => return SimInput::Conditions(service::deployment()),
+        Operation::RollOut { node, value } => {
+            return SimInput::Conditions(vec![service::rollout(*node, value)]);
+        }
+        Operation::Nat(node) => return SimInput::Conditions(vec![Condition::Nat { nodes: vec![*node] }]),
+        Operation::RemoveNat(node) => return SimInput::Conditions(vec![Condition::Public { node: *node }]),
+        Operation::OutboundOnly(node) => {
+            return SimInput::Conditions(vec![Condition::OutboundOnly { node: *node }]);
+        }
         Operation::Write { node, key, value } => {
             Act::Set { node: *node, key: key.clone(), value: json(value) }
         }
@@ -217,6 +231,8 @@ pub fn name(operation: &Operation, display_name: &dyn Fn(u32) -> String) -> Stri
         Operation::Nat(node) => of("NAT", *node),
         Operation::RemoveNat(node) => of("no NAT", *node),
         Operation::OutboundOnly(node) => of("outbound-only", *node),
+        Operation::DeployService => "service".to_owned(),
+        Operation::RollOut { .. } => "rollout".to_owned(),
         Operation::Heal => "heal".to_owned(),
         Operation::Tune(_) => "settings".to_owned(),
         Operation::Network(_) => "network".to_owned(),

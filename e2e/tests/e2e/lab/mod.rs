@@ -10,6 +10,8 @@ pub(crate) mod page;
 mod replay;
 /// Shared links and exported files.
 mod share;
+/// The preset that compares a plain write with a rollout.
+mod rollout;
 mod story;
 /// The Lab on a phone.
 mod touch;

@@ -18,6 +18,11 @@ pub enum QuickAction {
     /// Splits the network in half.
     Cut,
     Heal,
+    /// Writes or rolls out a new configuration for the simulated service.
+    Configure {
+        is_bad: bool,
+        is_rollout: bool,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]

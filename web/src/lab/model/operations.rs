@@ -5,6 +5,7 @@ use crate::draw::views::ViewKind;
 use crate::lab::model::action::QuickAction;
 use crate::lab::model::faults::{Effect, Fault};
 use crate::lab::model::state::Simulation;
+use crate::protocol::service::{BAD_PREFIX, CONFIG_KEY};
 use crate::protocol::{Command, Flight, Frame, MessageRef, NodeState, Operation, SimCommand};
 use crate::viewer::model::action::Side;
 use crate::viewer::model::pace::{REAL_TIME, SLOW};
@@ -36,6 +37,15 @@ impl Simulation {
                 self.viewer.rejection =
                     Some("No node is running. Restart a node, or start a new run.".to_owned());
                 Vec::new()
+            }
+            (QuickAction::Configure { is_bad, is_rollout }, Some(node)) => {
+                let quality = if is_bad { BAD_PREFIX } else { "good" };
+                let value = format!("{quality} {}", self.viewer.applied_operations().count());
+                if is_rollout {
+                    self.perform(Operation::RollOut { node, value })
+                } else {
+                    self.perform(Operation::Write { node, key: CONFIG_KEY.to_owned(), value })
+                }
             }
             (QuickAction::Crash, Some(node)) => self.perform(Operation::Crash(node)),
             (QuickAction::Write, Some(node)) => {

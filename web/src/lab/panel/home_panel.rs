@@ -4,6 +4,8 @@
 use crate::compare::cases;
 use crate::lab::model::action::{Action, QuickAction};
 use crate::lab::model::presets;
+use crate::lab::panel::service_panel::{service_buttons, service_changes};
+use crate::protocol::service::ServiceFrame;
 use crate::route::{Route, Section};
 use crate::setup::{Errors, Field, Setup};
 use crate::ui::settings::Form;
@@ -25,6 +27,7 @@ pub struct HomePanelProps {
     pub wants_new_run: bool,
     /// Whether the network has a partition or a blocked path that the user can heal.
     pub is_cut: bool,
+    pub service: Option<ServiceFrame>,
     pub on: Callback<Action>,
 }
 
@@ -46,8 +49,13 @@ pub fn HomePanel(props: &HomePanelProps) -> Html {
                         { preset.text }
                     </p>
                 }
+                { props.service.as_ref().map(service_changes) }
                 <div class="trials">
-                    { attempt("Write a value", IconName::Write, "try-write", "Write a new value on a running node", QuickAction::Write) }
+                    if props.service.is_some() {
+                        { service_buttons(on) }
+                    } else {
+                        { attempt("Write a value", IconName::Write, "try-write", "Write a new value on a running node", QuickAction::Write) }
+                    }
                     { attempt("Crash a node", IconName::Crash, "try-crash", "Stop a node without notifying its peers", QuickAction::Crash) }
                     if props.is_cut {
                         { attempt("Heal network", IconName::Link, "try-heal", "Remove all partitions and blocked paths", QuickAction::Heal) }

@@ -7,3 +7,4 @@ pub mod settings_panel;
 pub mod story_panel;
 pub mod sweep;
 pub mod run_controls;
+pub(crate) mod service_panel;

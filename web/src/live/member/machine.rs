@@ -5,7 +5,8 @@ use super::protocol::{
     Change, CurrentValue, End, Instruction, Join, LastChange, MemberStatus, NodeToken, Report, Traffic,
     WriteResult,
 };
-use rumormill_core::store::{Key, RESERVED_PREFIX, Reading};
+use crate::reserved::{is_reserved, visible_key_count};
+use rumormill_core::store::{Key, Reading};
 use rumormill_core::wire::Refusal;
 use rumormill_core::{
     Address, CloseCode, Codec, Duration, Engine, EngineConfig, Event, Generation, Input, Instant, Kind,
@@ -208,9 +209,7 @@ impl Machine {
                 Output::Event(Event::Stopped) => {
                     self.end.get_or_insert(End::Left);
                 }
-                Output::Event(Event::Changed { key, from, .. })
-                    if !key.as_str().starts_with(RESERVED_PREFIX) =>
-                {
+                Output::Event(Event::Changed { key, from, .. }) if !is_reserved(key.as_str()) => {
                     self.last_change = Some(KeyChange { key, from })
                 }
                 Output::Event(_) => {}
@@ -227,10 +226,7 @@ impl Machine {
         let sent = stats.sent_total();
         let received = stats.received_total();
         let linked: Vec<_> = engine.linked_peers().into_iter().collect();
-        let reserved = engine
-            .state()
-            .iter_from(RESERVED_PREFIX)
-            .take_while(|entry| entry.key.as_str().starts_with(RESERVED_PREFIX));
+
         let status = MemberStatus {
             name: engine.id().clone(),
             status: own.map_or(Status::Left, |own| own.status),
@@ -240,7 +236,7 @@ impl Machine {
             linked,
             active: engine.members().active_count(),
             known: engine.members().len() as u32,
-            keys: engine.state().len().saturating_sub(reserved.count()) as u32,
+            keys: visible_key_count(engine.state()) as u32,
             store: engine.state().version().hash.0,
             sent: Traffic { messages: sent.messages, bytes: sent.bytes },
             received: Traffic { messages: received.messages, bytes: received.bytes },

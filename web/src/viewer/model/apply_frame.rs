@@ -53,6 +53,8 @@ impl Viewer {
         self.latest.fault_symbols = PathSymbols::of(&frame.paths);
         self.latest.end_us = frame.end_us;
         let mut needs_render = !frame.applied_operations.is_empty() || frame.restored_us.is_some();
+        needs_render |= self.latest.service != frame.service;
+        self.latest.service.clone_from(&frame.service);
         if let Some(branch_update) = frame.branch_update.take() {
             self.latest.branches = branch_update.branches;
             self.latest.branch = branch_update.current;

@@ -3,6 +3,7 @@
 use super::log::Log;
 use crate::protocol::paths::PathSymbols;
 use crate::protocol::series::Series;
+use crate::protocol::service::ServiceFrame;
 use crate::protocol::{Branch, Detail, Mark, Row, Spread, Suspect, Totals, ViewData, WriteLine};
 
 /// The cluster's state at the playback position, and its history.
@@ -42,6 +43,8 @@ pub struct Latest {
     pub rows: Vec<Row>,
     /// The node that the most peers suspect of having failed, and the number of those peers.
     pub suspect: Option<Suspect>,
+    /// The state of the simulated service, if the run has one.
+    pub service: Option<ServiceFrame>,
     pub log: Log,
     /// The samples and operations that the time bar's chart shows.
     pub series: Series,

@@ -64,6 +64,8 @@ pub fn scene(
         nodes,
         messages: frame.flights.iter().filter_map(message).collect(),
         is_still,
+        broken: frame.service.as_ref().map_or_else(Vec::new, |service| service.broken.clone()),
+        staged: frame.service.as_ref().map_or_else(Vec::new, |service| service.staged.clone()),
         ..Scene::default()
     }
 }

@@ -3,6 +3,7 @@
 use crate::protocol::operation::split;
 use crate::protocol::paths::{Path, cut_paths};
 use crate::protocol::{NodeState, Totals};
+use crate::reserved::is_reserved;
 use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::ordered::Map;
 use rumormill_core::store::{Key, Kind};
@@ -399,6 +400,7 @@ impl Cluster {
                     self.set_status(node, of, *status, at_us);
                 }
             }
+            Event::Changed { key, .. } if is_reserved(key.as_str()) => {}
             Event::Changed { key, kind, from } => {
                 let from = from.as_ref().and_then(|from| self.roster.index(from));
                 now.keys.insert(key.clone(), (at_us, *kind, from));

@@ -5,6 +5,7 @@
 
 use super::cluster::Roster;
 use super::file::NodeFacts;
+use crate::reserved::is_reserved;
 use rumormill_core::sort::{sort, sort_by};
 use rumormill_core::store::{Fact, Key};
 use rumormill_core::{NodeId, Writer};
@@ -72,6 +73,7 @@ impl Replication {
             for record in &list.records {
                 if let Fact::Changed { key, write: Some((writer, sequence)), from, .. } = &record.fact
                     && let Some(origin) = roster.index(&writer.node)
+                    && !is_reserved(key.as_str())
                 {
                     let new = || TrackedWrite::new(origin, writer.generation.0, key);
                     writes.entry((writer, *sequence)).or_insert_with(new).is_recorded |=

@@ -5,6 +5,7 @@
 
 use super::cluster::{CLOCKS_APART_US, Roster};
 use super::replication::{Coverage, Receipt, Replication, TrackedWrite};
+use crate::reserved::is_reserved;
 use rumormill_core::TraceRecord;
 use rumormill_core::event::{Event, TraceEvent};
 use rumormill_core::store::{ChangeCause, Key, Kind};
@@ -54,6 +55,7 @@ pub(super) fn replication(
                 let sender_may_have = roster.index(from).map_or(0, |from| run.nodes[from as usize].may_have);
                 run.nodes[node as usize].may_have |= sender_may_have;
             }
+            TraceEvent::Node(Event::Changed { key, .. }) if is_reserved(key.as_str()) => {}
             TraceEvent::Node(Event::Changed { key, from: Some(from), .. }) => {
                 if let (Some(from), Some(flight_us_max)) = (roster.index(from), flight_us_max) {
                     run.receive(key, Receipt { node, at_us, from }, at_us.saturating_sub(flight_us_max));

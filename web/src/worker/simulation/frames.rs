@@ -9,6 +9,7 @@ use crate::protocol::{
     Arrival, BranchData, Detail, ENTRIES_SHOWN_MAX, EntryLine, Frame, MEMBERS_SHOWN_MAX, Mark, MemberLine,
     NodeInternals, NodeState, ReportOptions, Row, Spread, Suspect, Text, Totals,
 };
+use crate::reserved::{changes_reserved_key, is_reserved, visible_key_count};
 use crate::worker::recording::without_facts::request_of;
 use crate::worker::simulation::missing_write;
 use crate::worker::simulation::run::Run;
@@ -74,6 +75,7 @@ pub(super) fn frame(timeline: &mut Timeline, options: &ReportOptions) -> Frame {
         restored_us: pending.restored_us,
         branch_update,
         text: None,
+        service: run.service_log.as_ref().map(|log| log.frame(sim)),
     };
     if options.text {
         frame.text = Some(Box::new(text(timeline, options)));
@@ -132,6 +134,7 @@ pub(crate) fn lines(records: &[TraceRecord], cause: &dyn Fn(usize) -> Option<Cha
         .iter()
         .enumerate()
         .rev()
+        .filter(|(_, record)| !changes_reserved_key(record))
         .filter(|(_, record)| {
             let topic = event_text::topic(&record.event);
             let room = if topic.is_highlight() { &mut highlights[topic as usize] } else { &mut plain };
@@ -264,7 +267,7 @@ fn row(run: &Run, view: &NodeView<'_>, watch: Option<&Watch>, suspected_by: u32)
         write,
         suspected_by,
         has_internals: view.engine.is_some(),
-        keys: of(|engine| engine.state().len() as u64) as u32,
+        keys: of(|engine| visible_key_count(engine.state()) as u64) as u32,
         active: of(|engine| u64::from(engine.members().active_count())) as u32,
         links: of(|engine| engine.linked_peers().len() as u64) as u32,
         sent: of(|engine| engine.stats().sent_total().messages),
@@ -298,8 +301,13 @@ fn internals(sim: &Sim, engine: &Engine<Store>, now: Instant) -> NodeInternals {
     NodeInternals {
         version: store.version().writes,
         hash: store.version().hash.0,
-        entries: store.iter().take(ENTRIES_SHOWN_MAX).map(entry).collect(),
-        entries_omitted: store.len().saturating_sub(ENTRIES_SHOWN_MAX) as u32,
+        entries: store
+            .iter()
+            .filter(|entry| !is_reserved(entry.key.as_str()))
+            .take(ENTRIES_SHOWN_MAX)
+            .map(entry)
+            .collect(),
+        entries_omitted: visible_key_count(store).saturating_sub(ENTRIES_SHOWN_MAX) as u32,
         members: members(sim, engine, now),
         status_counts: STATUSES.map(count),
         member_statuses: sim.iter().map(|view| engine.members().status(view.id)).collect(),

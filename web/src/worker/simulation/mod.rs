@@ -9,3 +9,4 @@ pub mod timeline;
 pub mod missing_write;
 pub mod worker;
 mod facts;
+mod service_log;

@@ -2,7 +2,7 @@
 //! produced by replaying the simulation, because the interactive one computes no hash and keeps only recent
 //! events.
 
-use crate::protocol::{Operation, Record, Replayed, TimedOperation};
+use crate::protocol::{Record, Replayed, TimedOperation};
 use crate::worker::recording::file::lines;
 use crate::worker::simulation::facts::FactLog;
 use crate::worker::simulation::frames;
@@ -94,6 +94,7 @@ mod tests {
     use super::*;
     use crate::draw::nodes::WriteState;
     use crate::lab::model::presets;
+    use crate::protocol::Operation;
     use crate::protocol::ReportOptions;
     use crate::worker::recording::playback::Recording;
     use rumormill_core::TraceRecord;
@@ -183,5 +184,19 @@ mod tests {
             }
         }
         serde_json::from_value(json.into()).expect("a valid scenario")
+    }
+
+    #[test]
+    fn scenario_file_repeats_a_run_with_rollouts() {
+        let preset = presets::find("rollout").expect("the preset exists");
+        let scenario = preset.setup.scenario().expect("presets are valid");
+        let mut timeline = Timeline::new(1, scenario.clone(), preset.script.clone()).expect("the run starts");
+        timeline.advance(16_000_000, u32::MAX, || false);
+        let exported = record(&timeline);
+        let replayed =
+            rerun(scenario, &exported.log, exported.now_us, false).expect("the run can be replayed");
+        let mut sim = Sim::extended(run_of(&exported.scenario)).expect("a valid scenario");
+        sim.run_to_end();
+        assert_eq!(sim.trace_hash(), replayed.hash);
     }
 }

@@ -3,6 +3,7 @@
 use crate::protocol::operation::{SimInput, split, to_sim_input};
 use crate::protocol::{Operation, Sample, WRITES_MAX};
 use crate::worker::simulation::missing_write::LossLog;
+use crate::worker::simulation::service_log::ServiceLog;
 use rumormill_core::Instant;
 use rumormill_sim::{NodeView, Scenario, Sim, Totals};
 
@@ -45,6 +46,8 @@ pub(super) struct Run {
     pub(super) next_sample_us: u64,
     /// The messages that were recently lost, used to explain why a node lacks a write.
     pub(super) loss_log: LossLog,
+    /// The effects of changes on the simulated service, once it has been deployed.
+    pub(super) service_log: Option<ServiceLog>,
 }
 
 impl Run {
@@ -65,6 +68,7 @@ impl Run {
             sample_every_us,
             next_sample_us: 0,
             loss_log: LossLog::default(),
+            service_log: None,
         })
     }
 
@@ -95,7 +99,11 @@ impl Run {
     /// Advances the simulation to the time `us`, handling at most `events_max` events. Returns the number
     /// handled.
     pub(super) fn run_until(&mut self, us: u64, events_max: u32) -> u32 {
-        self.sim.run_until(Instant::from_micros(us), events_max)
+        let until = Instant::from_micros(us);
+        match &mut self.service_log {
+            Some(log) => log.run_until(&mut self.sim, until, events_max),
+            None => self.sim.run_until(until, events_max),
+        }
     }
 
     /// Applies an operation now, or returns the reason for rejecting it.
@@ -107,12 +115,18 @@ impl Run {
         };
         match to_sim_input(operation, &groups) {
             SimInput::Act(act) => self.sim.apply(act).map_err(|error| error.to_string())?,
-            SimInput::Condition(condition) => {
-                self.sim.apply_condition(condition).map_err(|error| error.to_string())?
+            SimInput::Conditions(conditions) => {
+                for condition in conditions {
+                    self.sim.apply_condition(condition).map_err(|error| error.to_string())?;
+                }
             }
         }
         self.groups = groups;
+        if let Some(log) = &mut self.service_log {
+            log.record(operation);
+        }
         match *operation {
+            Operation::DeployService => self.service_log = Some(ServiceLog::default()),
             Operation::Leave(node) => self.left[node as usize] = true,
             Operation::Restart(node) | Operation::RestartWithData(node) | Operation::Crash(node) => {
                 self.left[node as usize] = false;
