@@ -20,5 +20,3 @@ mod live;
 /// Accessibility and layout checks.
 mod page_checks;
 mod offline;
-/// The size of long tests.
-mod nightly;

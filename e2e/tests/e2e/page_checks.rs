@@ -1,8 +1,8 @@
 //! Checks that apply to every page at every size: accessibility (axe-core), horizontal overflow, and the size
 //! of touch targets.
 
-use crate::nightly::is_nightly;
 use rumormill_e2e::{Browser, Viewport, settings, until};
+use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::{fs, time::Duration};
 

@@ -9,8 +9,8 @@ use super::page::{
     wait_for_value,
 };
 use crate::lab::page::{by_testid, click};
-use crate::nightly::is_nightly;
 use rumormill_e2e::{Browser, FileServer, settings, until};
+use rumormill_testkit::testing::is_nightly;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio_tungstenite::tungstenite::Message;
