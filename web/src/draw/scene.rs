@@ -74,7 +74,7 @@ impl Scene {
             !self.is_still,
         ));
         let mut layers = nodes::nodes(&self.nodes, radius);
-        layers.extend(self.service_layers(figure));
+        layers.extend(self.service_layers(figure).into_iter().filter(|layer| !layer.shapes.is_empty()));
         let [observer, selected] = [cluster.observer, self.selected].map(|node| layout.place(node?));
         layers.push(circle(Color::Alive, 1.5, radius + 4.5, observer));
         layers.push(circle(Color::Focus, 2.0, radius + if observer.is_some() { 7.0 } else { 4.5 }, selected));

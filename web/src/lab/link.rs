@@ -43,6 +43,7 @@ pub struct Recipe {
     /// The name of the preset on which the cluster settings are based, or an empty string.
     pub preset: String,
     /// A description of the real cluster from which the settings were copied, if any.
+    #[serde(rename = "model_of")]
     pub model_description: Option<String>,
 }
 

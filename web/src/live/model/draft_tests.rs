@@ -193,6 +193,7 @@ fn format_selects_the_type_of_a_new_value() {
 #[test]
 fn rollout_needs_an_existing_register_valid_json_and_no_ttl() {
     let mut stored = entry("k", 1);
+    stored.value = value_from("{}");
     let mut draft = Draft::editing(&stored, 0);
     let mut view = View::default();
     assert!(!draft.can_roll_out(&view));

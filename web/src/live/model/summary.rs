@@ -54,10 +54,11 @@ impl Summary {
         let failures = groups.iter().filter(|group| group.needs_attention());
         let failures =
             failures.map(|group| Problem { severity: group.severity, text: group.headline.clone() });
-        let rollouts = view.queries.rollouts.incidents().map(|rollout| Problem {
-            severity: Severity::Warning,
-            text: format!("Rollout of {} failed", shown_key(&rollout.key)),
-        });
+        let rollouts = view
+            .queries
+            .rollouts
+            .incidents()
+            .map(|rollout| Problem { severity: Severity::Warning, text: rollout_headline(&rollout.key) });
         // Only the affected node knows about these problems, so they have no incident.
         let warnings = [
             nodes(Severity::Warning, "with a storage problem", &|row| row.warning.is_some()),
@@ -130,6 +131,13 @@ impl Summary {
         let state = if self.nodes > 1 && self.nodes_in_sync == self.nodes { "in sync" } else { "up" };
         (Severity::Info, format!("Healthy · {} {state}", counted(self.nodes, "node", "nodes")))
     }
+}
+
+fn rollout_headline(key: &str) -> String {
+    /// The longest key that fits in the status line of a phone.
+    const KEY_BYTES_MAX: usize = 24;
+    let key = shown_key(key);
+    if key.len() > KEY_BYTES_MAX { "A rollout failed".to_owned() } else { format!("Rollout of {key} failed") }
 }
 
 /// Returns the title and text of a warning if the connected node considers at least half of the nodes down,

@@ -10,7 +10,7 @@ use crate::live::panel::waves::waves;
 use crate::live::screen::Screen;
 use crate::ui::{Button, ButtonKind, Check, Choice, Dialog, Latest, SelectField, TextField, use_latest};
 use rumormill_api::exact::Json;
-use rumormill_api::rollouts::RolloutStart;
+use rumormill_api::rollouts::{Obstacle, RolloutStart};
 use std::rc::Rc;
 use yew::prelude::*;
 
@@ -115,9 +115,7 @@ fn on_edit<T: 'static>(state: &Latest<State>, field: fn(&mut RolloutForm) -> &mu
 }
 
 fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
-    let obstacles = preview.obstacles.iter().map(|obstacle| {
-        html! { <p class="field-error" data-testid="live-rollout-obstacle">{ &obstacle.detail }</p> }
-    });
+    let obstacles = preview.obstacles.chunk_by(|a, b| a.cause == b.cause).map(obstacle_group);
     html! {
         <>
             { for obstacles }
@@ -130,6 +128,16 @@ fn preview_details(preview: &RolloutStart, props: &StartRolloutProps) -> Html {
             { waves(&preview.rollout) }
         </>
     }
+}
+
+/// Explains the first of several obstacles with one cause, and names the nodes of the others.
+fn obstacle_group(obstacles: &[Obstacle]) -> Html {
+    let mut text = obstacles[0].detail.clone();
+    let others: Vec<&str> = obstacles[1..].iter().map(|obstacle| obstacle.node.as_str()).collect();
+    if !others.is_empty() {
+        text += &format!(". The same applies to {}.", others.join(", "));
+    }
+    html! { <p class="field-error" data-testid="live-rollout-obstacle">{ text }</p> }
 }
 
 /// Requests a dry run, or starts the rollout if `plan` is the plan of a dry run.
