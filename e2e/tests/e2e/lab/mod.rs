@@ -16,7 +16,9 @@ mod story;
 /// The Lab on a phone.
 mod touch;
 
-use page::{LIMIT, by_testid, click, clock, lab, moment, number, rounds, set, status, text, view};
+use page::{
+    LIMIT, by_testid, click, clock, lab, moment, number, rounds, set, status, text, until_clock, view,
+};
 use rumormill_e2e::{Browser, BundleCopy, FileServer, until};
 use std::fs;
 
@@ -79,6 +81,8 @@ async fn slider_seeks_and_acting_in_the_past_creates_a_branch() {
     rounds(&browser, 1).await;
     click(&browser, "branch-0").await;
     browser.text(&by_testid("row-12"), |text| text.contains("alive")).await;
+    // A slow worker needs several frames to reach that time in the other branch.
+    until_clock(&browser, 4.0).await;
     assert_eq!(clock(&browser).await, 4.0, "switching branches keeps the time");
     click(&browser, "branch-1").await;
     browser.text(&by_testid("row-12"), |text| text.contains("down")).await;
