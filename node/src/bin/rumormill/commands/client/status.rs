@@ -1,0 +1,167 @@
+//! `rumormill status`: the open incidents, followed by one row for each part of the node.
+
+use super::incidents;
+use crate::args::Target;
+use crate::commands::connect::{client, explain, print_json};
+use crate::support::output::print;
+use rumormill_api::{
+    CapacityLevel, CapacityView, DiskView, DnsView, ExtendedStatus, Protection, StatusView, StoreView,
+    SyncView,
+};
+use rumormill_node::SyncState;
+use rumormill_node::trust::RENEW_BEFORE;
+use serde::Serialize;
+use std::time::Duration;
+
+pub(super) async fn run(target: &Target) -> anyhow::Result<()> {
+    #[derive(Serialize)]
+    struct StatusWithDns {
+        #[serde(flatten)]
+        status: ExtendedStatus,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        dns: Option<DnsView>,
+    }
+    let client = client(target)?;
+    let status: ExtendedStatus = client.get("status").await.map_err(explain)?;
+    // Older nodes and nodes without a DNS server do not have this route.
+    let dns: Option<DnsView> = client.get("dns").await.ok();
+    if target.json {
+        return print_json(&StatusWithDns { status, dns });
+    }
+    let ExtendedStatus { base: status, extension, .. } = status;
+    let members: Vec<String> =
+        status.members.iter().map(|(status, count)| format!("{count} {status}")).collect();
+    let store = &status.store;
+    let totals = &status.totals;
+    let (entries, capacity) = match &extension.scope {
+        Some(scope) => (
+            "unknown number of".to_owned(),
+            format!("not reported to a token that is limited to '{}'", scope.join("', '")),
+        ),
+        None => (store.keys.to_string(), describe_capacity(store, extension.capacity.as_ref())),
+    };
+    let rows = [
+        ("node", status.node.to_string()),
+        ("cluster", status.cluster.clone()),
+        ("status", status.status.to_string()),
+        ("address", status.address.clone().unwrap_or_else(|| "none (outbound-only)".to_owned())),
+        ("members", members.join(", ")),
+        ("store", format!("{entries} entries, {} writes seen, hash {}", store.version, store.hash)),
+        ("capacity", capacity),
+        (
+            "sync",
+            extension.sync.as_ref().map_or_else(|| "not reported by this version".to_owned(), describe_sync),
+        ),
+        ("repair", describe_repair(store)),
+        ("disk", describe_disk(status.disk.as_ref())),
+        ("sent", format!("{} messages, {} bytes", totals.sent_messages, totals.sent_bytes)),
+        ("received", format!("{} messages, {} bytes", totals.received_messages, totals.received_bytes)),
+        ("limiter", describe_limiter(totals.tokens, totals.throttled)),
+        ("links", totals.links.to_string()),
+        ("strategy", describe_strategy(&status)),
+        ("access", describe_access(status.protection).to_owned()),
+        ("tls", describe_tls(&status)),
+        ("uptime", format_seconds(status.uptime_ms)),
+        ("process", format!("{}, rumormill {}", status.pid, status.version)),
+    ];
+    let rows = rows.into_iter().chain(dns.map(|dns| ("dns", describe_dns(dns))));
+    let incidents = incidents::summary(&client, &status).await;
+    let rows = incidents.into_iter().map(|line| ("incident", line)).chain(rows);
+    print(&rows.map(|(name, value)| format!("{name:9} {value}\n")).collect::<String>())
+}
+
+fn describe_dns(DnsView { listen, left_out }: DnsView) -> String {
+    if left_out.is_empty() {
+        listen
+    } else {
+        format!("{listen}; OMITTED, without an address or not valid DNS names: {}", left_out.join(", "))
+    }
+}
+
+fn describe_capacity(store: &StoreView, capacity: Option<&CapacityView>) -> String {
+    let Some(CapacityView { level, used_percent, bytes_max, memory, memory_max, .. }) = capacity else {
+        return "not reported by this version".to_owned();
+    };
+    let memory_max =
+        memory_max.map_or_else(|| "no limit".to_owned(), |max| format!("store_memory_max {max}"));
+    let usage = format!(
+        "{used_percent}% used: {} bytes of data (store_bytes_max {bytes_max}), about {memory} bytes of memory ({memory_max})",
+        store.bytes
+    );
+    let warning = match level {
+        CapacityLevel::NearlyFull => "NEARLY FULL",
+        CapacityLevel::Full => "FULL",
+        _ => return usage,
+    };
+    format!("{warning}, {usage}; delete keys, or raise the limit on all nodes")
+}
+
+fn describe_disk(disk: Option<&DiskView>) -> String {
+    match disk {
+        None => "none; data is kept in memory only".to_owned(),
+        Some(DiskView { refused: Some(why), .. }) => format!("WRITES ARE FAILING: {why}"),
+        Some(DiskView { commits, .. }) => format!("{commits} commits"),
+    }
+}
+
+fn describe_sync(sync: &SyncView) -> String {
+    match sync.state {
+        SyncState::Incomplete => format!(
+            "{sync}; DATA IS MISSING, do not restart other nodes (see `rumormill accept-loss --help`)"
+        ),
+        _ => sync.to_string(),
+    }
+}
+
+fn describe_repair(store: &StoreView) -> String {
+    match &store.repair {
+        Some(repair) => format!("{} of {} entries, from {}", repair.keys, repair.of, repair.from),
+        None => "none in progress".to_owned(),
+    }
+}
+
+fn describe_limiter(tokens: Option<u32>, throttled: u64) -> String {
+    match tokens {
+        Some(tokens) => format!("{tokens} tokens left, {throttled} sends deferred"),
+        None => "none".to_owned(),
+    }
+}
+
+fn describe_access(protection: Protection) -> &'static str {
+    match protection {
+        Protection::Key => "requires the cluster key or a token",
+        Protection::Loopback => "this machine only; no cluster key",
+        Protection::None => {
+            "INSECURE: anyone who can connect can read and write; create a key with `rumormill keygen`"
+        }
+    }
+}
+
+/// Describes the node's TLS certificate, with a warning if it expires soon.
+fn describe_tls(status: &StatusView) -> String {
+    const DAY_US: u64 = 24 * 3_600 * 1_000_000;
+    let Some(expires_us) = status.certificate_expires_us else {
+        let uses_tls = status.protection == Protection::Key;
+        return if uses_tls { "self-signed certificate" } else { "none" }.to_owned();
+    };
+    let left_us = expires_us.saturating_sub(status.at_us);
+    match left_us / DAY_US {
+        _ if left_us == 0 => "THE CERTIFICATE HAS EXPIRED: browsers reject it; renew it".to_owned(),
+        days if Duration::from_micros(left_us) < RENEW_BEFORE => {
+            format!("THE CERTIFICATE EXPIRES in {days} days; renew it")
+        }
+        days => format!("configured certificate, valid for {days} days"),
+    }
+}
+
+fn describe_strategy(status: &StatusView) -> String {
+    let tuning = &status.tuning;
+    format!(
+        "{}, fanout {}, arity {}, one round every {}",
+        tuning.strategy, tuning.fanout, tuning.arity, tuning.interval_us
+    )
+}
+
+pub(super) fn format_seconds(ms: u64) -> String {
+    format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
+}
