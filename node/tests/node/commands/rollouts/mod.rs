@@ -2,6 +2,8 @@
 mod commands;
 /// `render --staged` and `watch --exec --staged`.
 mod consumers;
+/// Consumers of a node that overlooks the deadline, or whose watches lag behind a commit.
+mod mock_node;
 
 use super::fixture::{Fixture, Group};
 use super::until;
