@@ -118,7 +118,8 @@ impl Component for Graph {
     }
 
     fn view(&self, ctx: &Context<Self>) -> Html {
-        let (GraphProps { screen, view }, link) = (ctx.props(), ctx.link());
+        let GraphProps { screen, view } = ctx.props();
+        let link = ctx.link();
         let selected = self.selected_index(screen);
         let data = match view {
             ViewKind::Propagation => Some(["has the write", "no record"]),

@@ -84,7 +84,11 @@ fn connections(view: &View, rows: &[MemberRow]) -> Vec<(u32, u32)> {
         pairs.extend(peers.filter(|peer| Some(*peer) != own).map(|peer| (at, peer)));
     }
     pairs.retain(|(a, b)| a != b && [a, b].iter().all(|at| rows[**at as usize].health.is_up()));
-    pairs.iter_mut().for_each(|(a, b)| (*a, *b) = ((*a).min(*b), (*a).max(*b)));
+    for (a, b) in &mut pairs {
+        if a > b {
+            std::mem::swap(a, b);
+        }
+    }
     sort(&mut pairs);
     pairs.dedup();
     pairs

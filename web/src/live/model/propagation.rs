@@ -76,7 +76,8 @@ impl Propagation {
     /// Returns the hops that have become known since the last call, each timed to follow the hop to its sender.
     /// Hops to or from `connected` are omitted, because that node's own messages are already animated.
     pub fn take_hops(&mut self, connected: &NodeId, now_ms: u64) -> Vec<Flash> {
-        let (Some(animated), mut hops) = (&mut self.animated, Vec::new()) else { return Vec::new() };
+        let Some(animated) = &mut self.animated else { return Vec::new() };
+        let mut hops = Vec::new();
         let is_waiting =
             |animated: &Map<NodeId, f64>, (to, response): (&NodeId, &Result<Option<Arrival>, String>)| {
                 if animated.contains_key(to) {

@@ -122,7 +122,10 @@ pub(in crate::live) fn Configure(props: &ConfigureProps) -> Html {
         set_error.set(None);
         match message {
             Msg::Edit(edit) => now.edit(edit, &before),
-            Msg::Log(log) => (now.log, now.is_log_edited) = (Some(log), true),
+            Msg::Log(log) => {
+                now.log = Some(log);
+                now.is_log_edited = true;
+            }
             Msg::Everywhere(everywhere) => now.everywhere = everywhere,
             Msg::Apply => match now.changes(&before) {
                 Ok(changes) => on_live.emit(msg::Msg::Configure(members[..count].to_vec(), changes)),

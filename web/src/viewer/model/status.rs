@@ -135,18 +135,35 @@ mod tests {
             ClusterStatus::Partitioned,
             "Partitioned, 74 of 100 have the write",
         );
-        let converged = |s: &mut Spread| (s.informed, s.converged, s.paths_cut) = (100, true, 1);
+        let converged = |s: &mut Spread| {
+            s.informed = 100;
+            s.converged = true;
+            s.paths_cut = 1;
+        };
         check(converged, ClusterStatus::Converged, "Converged, 100 of 100, 1 path blocked");
         check(|s| s.paths_cut = 3, ClusterStatus::Spreading, "Propagating, 74 of 100, 3 paths blocked");
         check(
-            |s| (s.is_partitioned, s.paths_cut) = (true, 2),
+            |s| {
+                s.is_partitioned = true;
+                s.paths_cut = 2;
+            },
             ClusterStatus::Partitioned,
             "Partitioned, 74 of 100 have the write, 2 paths blocked",
         );
-        check(|s| (s.informed, s.converged) = (100, true), ClusterStatus::Converged, "Converged, 100 of 100");
+        check(
+            |s| {
+                s.informed = 100;
+                s.converged = true;
+            },
+            ClusterStatus::Converged,
+            "Converged, 100 of 100",
+        );
         check(|s| s.informed = 100, ClusterStatus::Settling, "Converging, 100 of 100 have the write");
         check(
-            |s| (s.pending, s.has_anti_entropy) = (false, false),
+            |s| {
+                s.pending = false;
+                s.has_anti_entropy = false;
+            },
             ClusterStatus::Diverged,
             "Diverged, 74 of 100",
         );

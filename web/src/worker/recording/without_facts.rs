@@ -49,7 +49,10 @@ pub(super) fn replication(
         let at_us = record.at.as_micros();
         let state = &mut run.nodes[node as usize];
         match &record.event {
-            TraceEvent::Started { generation } => (state.generation, state.has) = (generation.0, 0),
+            TraceEvent::Started { generation } => {
+                state.generation = generation.0;
+                state.has = 0;
+            }
             TraceEvent::Recovered { generation } => state.generation = generation.0,
             TraceEvent::Node(Event::Received { from, news: true, .. }) => {
                 let sender_may_have = roster.index(from).map_or(0, |from| run.nodes[from as usize].may_have);
@@ -128,7 +131,9 @@ impl Run<'_> {
         let node = &self.nodes[receipt.node as usize];
         let sender = &self.nodes[receipt.from as usize];
         let is_register = !self.non_register_keys.contains(key);
-        let (mut candidates, mut excluded, mut value_us): (Recent, Recent, _) = (0, node.has, None);
+        let mut candidates: Recent = 0;
+        let mut excluded = node.has;
+        let mut value_us = None;
         let recent = (0..Recent::BITS).zip(self.writes.iter().zip(&self.contexts).rev());
         for (age, (write, context)) in recent.filter(|(_, (write, _))| write.key == *key) {
             let bit = 1 << age;
