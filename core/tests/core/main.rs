@@ -16,6 +16,7 @@ mod merge;
 mod plumtree;
 mod ranges;
 mod redial;
+mod rollout_format;
 mod vectors;
 mod wire;
 
