@@ -184,6 +184,7 @@ fn graceful_restart_of_the_node_does_not_change_the_file() {
     other.run("rumormill service add mark");
     fixture.wait_for_text("out", " 1\n");
     assert_eq!(fixture.read("out"), "[81,82] 0\n[81,82] 1\n");
+    fixture.run("rm hold");
 }
 
 #[test]
