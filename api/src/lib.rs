@@ -10,6 +10,8 @@ pub mod http;
 pub mod causes;
 pub mod cluster;
 mod compat;
+#[doc(hidden)]
+pub mod diff;
 mod extension;
 mod facts;
 pub mod history;

@@ -2,7 +2,6 @@
 //! callers pass in the node's messages and the current time.
 
 pub mod changes;
-pub mod diff;
 pub mod draft;
 pub mod events;
 pub mod flash;

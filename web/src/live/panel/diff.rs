@@ -1,8 +1,8 @@
 //! Renders the differences between two values, line by line.
 
 use crate::format::counted;
-use crate::live::model::diff::{self, Edit};
 use crate::live::model::values::{as_text, document, escape_direction};
+use rumormill_api::diff::{self, Edit};
 use rumormill_api::exact::Json;
 use rumormill_api::history::VersionView;
 use yew::prelude::*;

@@ -1,7 +1,7 @@
 //! Shows how a rollout changes a value.
 
-use super::line_diff::{Edit, lines};
 use crate::commands::connect::{plain_text, preview};
+use rumormill_api::diff::{Edit, lines};
 use rumormill_api::exact::Json;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;

@@ -3,7 +3,6 @@
 mod describe;
 mod diff;
 mod follow;
-mod line_diff;
 mod start;
 
 use super::connect::{client, count, explain_rollout_error, print_json};
