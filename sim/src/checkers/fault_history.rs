@@ -238,11 +238,6 @@ impl FaultHistory {
                 return None;
             }
         }
-        // A fatal value can restart all machines without seed nodes while the first node is away. If that node then
-        // returns without its data, neither side has an address of the other.
-        if sim.machine_model(0).is_some() && sim.is_disconnected() {
-            return None;
-        }
         let disturbed = self.since.since(Instant::ZERO);
         // No deadline applies if nodes may have removed each other from their member lists, because only an
         // operator can reconnect them. This happens if a partition outlasts `forget_us`, or if a node
