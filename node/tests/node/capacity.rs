@@ -1,6 +1,6 @@
 //! Behaviour of a node whose store approaches or reaches a limit.
 
-use crate::commands::{Process, is_nightly, rumormill, succeeds, until};
+use crate::commands::{Process, rumormill, succeeds, until};
 use crate::support::{Client, all_equal, check_problem, metric, node, request};
 use rumormill_api::{OBSERVE_SUBPROTOCOL, Reply, ServerMessage};
 use rumormill_node::{Change, ChangeError, Condition, NodeHandle};
@@ -182,10 +182,10 @@ mod memory {
 
     #[test]
     fn memory_limit_stops_a_client_that_writes_tiny_keys() {
-        let limit_bytes: u64 = if is_nightly() { 2 << 20 } else { 1 << 20 };
+        const LIMIT: u64 = 2 << 20;
         // The caches of recent rumors, changes and trace records, whose size does not depend on the limit.
         const CACHES: u64 = 8 << 20;
-        let limit = limit_bytes.to_string();
+        let limit = LIMIT.to_string();
         let first = Process::start("a", "127.0.0.1:0", &["--insecure", "--store-memory-max", &limit]);
         let mut command = rumormill(&[]);
         command.env("RUMORMILL_STORE_MEMORY_MAX", &limit);
@@ -202,12 +202,9 @@ mod memory {
         until("all keys to be replicated", || (status(&second)["store"]["keys"] == keys).then_some(()));
         for (node, before) in nodes {
             let growth = anonymous_memory(node) - before;
-            assert!(
-                (limit_bytes / 2..limit_bytes + CACHES).contains(&growth),
-                "{keys} keys took {growth} bytes"
-            );
+            assert!((LIMIT / 2..LIMIT + CACHES).contains(&growth), "{keys} keys took {growth} bytes");
             let capacity = &status(node)["capacity"];
-            assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(limit_bytes)));
+            assert_eq!((&capacity["level"], &capacity["memory_max"]), (&json!("full"), &json!(LIMIT)));
         }
         assert_eq!(Connection::open(&second).send("PUT", keys), 507, "the peer is full too");
 

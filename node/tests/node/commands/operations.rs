@@ -7,14 +7,14 @@
 mod everyday;
 
 use super::{
-    Process, Running, begun, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
+    Process, Running, begun, client, fails, free_ports, output, rumormill, shell_command, signal, succeeds,
     terminate, text, until, with_files,
 };
 use axum::http::Method;
 use futures_util::{StreamExt, stream};
 use rumormill_node::client::Client;
 use rumormill_node::http::OBSERVERS_MAX;
-use rumormill_testkit::testing::{LIMIT, is_nightly, until_within};
+use rumormill_testkit::testing::{LIMIT, until_within};
 use rumormill_testkit::usage::memory_bytes;
 use rustix::process::Signal;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
@@ -547,14 +547,12 @@ async fn deleting_keys_releases_memory() {
 }
 
 async fn check_released_memory(arguments: &[&str], history_kb: u64) {
-    let node = Process::start("forgetful", "127.0.0.1:0", &[arguments, &["--insecure"]].concat());
-    let client = &Client::new(&node.url).expect("a node's URL");
+    let node = Process::start("forgetful", "127.0.0.1:0", arguments);
+    let client = &client(&node.url);
     let held = || memory_bytes(node.running.id(), "RssAnon:").expect("the node is running") / 1_024;
-    // The values total 32 MB. Fewer and larger values are faster to write.
-    let keys = if is_nightly() { 4_000 } else { 1_000 };
-    let value = json!({ "value": "x".repeat(32_000_000 / keys) });
+    let value = json!({ "value": "x".repeat(8_000) });
     let each = async |method: Method, body: Option<&Value>| {
-        let sent = stream::iter(0..keys).map(|key| {
+        let sent = stream::iter(0..4_000).map(|key| {
             let method = method.clone();
             let path = format!("keys/{key}");
             async move { client.send::<Value>(method, &path, body).await }
