@@ -10,7 +10,7 @@ use crate::setup::Setup;
 use rumormill_sim::scenario::ACTS_MAX;
 use serde::{Deserialize, Serialize};
 
-/// The version of the link format. Increment it when the encoding of [`Recipe`] or [`Operation`] changes. A
+/// The version of the link format. Increment it when the encoding of [`Recipe`] or `Operation` changes. A
 /// test that decodes a hard-coded link fails on such a change.
 pub const VERSION: u32 = 2;
 
