@@ -141,7 +141,7 @@ impl LocalRollouts {
             let responses = surveys.iter().filter_map(|key| Survey::respond(key, engine, &machine));
             actions.extend(responses.map(Action::Write));
             for action in actions {
-                self.handle_outputs(action, engine, history, now);
+                self.perform_action(action, engine, history, now);
             }
         } else {
             self.protocol = Rollouts::default();
@@ -150,7 +150,7 @@ impl LocalRollouts {
         self.publish_staged(engine);
     }
 
-    fn handle_outputs(
+    fn perform_action(
         &self,
         action: Action,
         engine: &mut Engine<Store>,

@@ -25,7 +25,7 @@ pub(super) struct StartMarks {
     /// `None` if the node has no data directory.
     path: Option<PathBuf>,
     contents: Contents,
-    /// Why the file could not be read. The node then does not know what it has tried, and starts no rollout.
+    /// The error from reading the file. Earlier attempts are then unknown, so the node starts no rollout.
     read_error: Option<String>,
     last_failure: Option<SaveFailure>,
 }

@@ -1,4 +1,4 @@
-//! Generates the page from `page.txt`, in which a line such as `{servers}` stands for the table of that section.
+//! Generates the page from `page.txt`, by replacing each line such as `{servers}` with the table of that section.
 
 use super::results::{Measurement, Results, Table};
 use anyhow::{Result, ensure};

@@ -217,7 +217,7 @@ pub(crate) struct WatchArgs {
     /// Record the processed values in this file, and resume from it after a restart
     #[arg(long, value_name = "FILE", requires = "exec", value_parser = parse::path_flag())]
     pub(crate) state: Option<PathBuf>,
-    /// Take part in the rollouts of this service: run the command with a staged value, and again with the stable value
+    /// Participate in the rollouts of this service: run the command with a staged value, and again with the stable value
     /// if the rollout fails. Requires --state
     #[arg(long, value_name = "SERVICE", requires = "state", value_parser = parse::service_name)]
     pub(crate) staged: Option<String>,
@@ -264,7 +264,7 @@ pub(crate) struct RenderArgs {
     /// Render once and exit
     #[arg(long)]
     pub(crate) once: bool,
-    /// Take part in the rollouts of this service: render a staged value, and restore the stable output if the rollout
+    /// Participate in the rollouts of this service: render a staged value, and restore the stable output if the rollout
     /// fails
     #[arg(long, value_name = "SERVICE", conflicts_with = "once", value_parser = parse::service_name)]
     pub(crate) staged: Option<String>,
