@@ -72,9 +72,7 @@ impl<S: State> Engine<S> {
         let before = before.as_deref();
         let id = &after.id;
         self.broadcast.on_member(&self.config.id, self.membership.list(), (before, &after), self.now);
-        if *id != self.config.id && !after.is_client() {
-            self.saved_contacts.clear();
-        }
+        self.saved_contacts.retain(|address| Some(address) != after.address.as_ref());
         self.watch_outbound_only(&after);
         let incarnation = after.incarnation;
         let status = after.status;
@@ -136,9 +134,11 @@ impl<S: State> Engine<S> {
         let corrects = ours.is_some_and(knows_better);
         let inactive_for = Duration::from_secs(u64::from(update.gone_s));
         // Most records of active members are already known.
-        if (!is_gone && ours == Some(member))
-            || self.membership.is_obsolete_record(member, inactive_for, &self.config.tuning, self.now)
-        {
+        if !is_gone && ours == Some(member) {
+            return None;
+        }
+        self.challenge_outdated_report(member, from);
+        if self.membership.is_obsolete_record(member, inactive_for, &self.config.tuning, self.now) {
             return None;
         }
         let should_forward = self.merge_member(member.clone());
@@ -188,6 +188,7 @@ impl<S: State> Engine<S> {
         for due in self.membership.due_inactive_actions(&self.config.tuning, now) {
             match due {
                 Due::Left(record) => drop(self.on_member(record, None)),
+                Due::Purge(id) if self.awaits_report_from_hub(&id) => {}
                 Due::Purge(id) => {
                     // If the member is alive, it rejoins with a new handshake.
                     self.close_silent_links(&id);

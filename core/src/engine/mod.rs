@@ -7,6 +7,7 @@
 //! | `io`, `dispatch`, `settings` | inputs and outputs, the calls of a driver, seeds and tuning |
 //! | `links`, `handshake`, `name_conflict`, `redial` | link lifecycle, handshake, name conflicts, reconnecting |
 //! | `outbound_only`, `hub`, `undiallable` | nodes that accept no links, their hubs, members behind NAT |
+//! | `down_members`, `challenge` | replicating `Down` records, and making unreachable members refute them |
 //! | `exchange`, `members`, `merge` | received messages, member records, detecting merged clusters |
 //! | `rounds`, `detect`, `deadline` | gossip rounds, failure detection, timers |
 //! | `commands`, `services`, `instances` | local writes, tags and services, replicating instance lists |
@@ -16,6 +17,7 @@
 //! | `compat` | released methods that wrap newer ones |
 
 mod acks;
+mod challenge;
 mod commands;
 mod compat;
 mod leave;
@@ -151,9 +153,10 @@ pub struct Engine<S: State> {
     waking_until: Instant,
     /// Peers whose data was discarded as possibly outdated after a suspension, and must be requested again.
     discarded_from: Set<NodeId>,
-    /// The peer addresses that the node saved before its restart. They are used until it knows
-    /// another member.
+    /// The peer addresses that the node saved before its restart, and at which it has listed no member since.
     saved_contacts: Vec<Address>,
+    /// When the node stops saving those addresses again, if it knows other members.
+    saved_contacts_expire_at: Instant,
     last_number: u64,
     lifecycle: Lifecycle,
     handoff_target: Option<HandoffTarget<S::Digest>>,
@@ -224,6 +227,7 @@ impl<S: State> Engine<S> {
             waking_until: now,
             discarded_from: Set::default(),
             saved_contacts: Vec::new(),
+            saved_contacts_expire_at: now,
             last_number: 0,
             lifecycle: Lifecycle::Running,
             handoff_target: None,

@@ -30,6 +30,9 @@ const FAST_REDIAL_PERIOD: Duration = Duration::from_secs(600);
 /// Number of probe periods for which a node does not dial a member that has no room for it.
 const FULL_HUB_PERIODS: u64 = 16;
 
+/// How long a node that has found a hub again waits for that hub's member list. The exchange takes a few round trips.
+const LIST_EXCHANGE_MAX: Duration = Duration::from_secs(10);
+
 /// The state of an outbound-only node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Uplinks {
@@ -41,6 +44,8 @@ pub(super) struct Uplinks {
     outdated: Map<NodeId, Generation>,
     /// When the node last lost a hub.
     lost_at: Instant,
+    /// When the node last noticed that it had no hub.
+    last_isolated_at: Instant,
     /// When the node next tries a random member, if it lacks a hub.
     search_at: Instant,
     /// When `check_uplinks` is next due.
@@ -167,6 +172,9 @@ impl<S: State> Engine<S> {
             _ => tuning.probe_us,
         };
         uplinks.check_at = now + period;
+        if isolation.is_some() {
+            uplinks.last_isolated_at = now;
+        }
         // These probes also keep the mappings of NAT routers alive.
         for hub in uplinks.hubs.clone() {
             if self.links.time_since_received(&hub, now) >= Some(tuning.probe_us) {
@@ -214,6 +222,15 @@ impl<S: State> Engine<S> {
         for target in targets {
             self.dial(target, now);
         }
+    }
+
+    /// Returns `true` if the member may be marked as down only because this node was isolated. Such a member is not
+    /// purged, so that the node can still dial it and accepts a report that it is alive.
+    pub(super) fn awaits_report_from_hub(&self, id: &NodeId) -> bool {
+        let Some(uplinks) = &self.uplinks else { return false };
+        let was_isolated =
+            uplinks.hubs.is_empty() || self.now.since(uplinks.last_isolated_at) < LIST_EXCHANGE_MAX;
+        was_isolated && self.membership.is_death_unconfirmed(id)
     }
 
     /// Marks all other members as down. The records are doubted, so they are not forwarded and any report replaces them.

@@ -5,7 +5,7 @@
 
 use super::Engine;
 use crate::id::Address;
-use crate::membership::{Member, Status};
+use crate::membership::{DIAL_PERIOD, Member, Status};
 use crate::state::State;
 use crate::store::{Saved, Store};
 use crate::time::Instant;
@@ -18,8 +18,8 @@ const CONTACTS_ALL: usize = 32;
 impl<S: State> Engine<S> {
     /// Joins through the [contacts](Engine::contacts) that the previous generation saved.
     ///
-    /// They remain the contacts until this node meets another one, so that a second restart does not lose
-    /// them.
+    /// They remain contacts for ten minutes, or until this node meets a member if that takes longer, so that a
+    /// second restart does not lose them.
     pub fn rejoin(&mut self, mut contacts: Vec<Address>, now: Instant) {
         contacts.retain(|address| Some(address) != self.config.address.as_ref());
         for address in &contacts {
@@ -27,34 +27,46 @@ impl<S: State> Engine<S> {
         }
         self.merges.contacts.clone_from(&contacts);
         self.saved_contacts = contacts;
+        self.saved_contacts_expire_at = now + DIAL_PERIOD;
     }
 
     /// Returns the addresses to pass to [`rejoin`](Engine::rejoin) after a restart.
     ///
     /// In a small cluster these are all other members. In a large one they are the members at offsets 1, 2,
     /// 4, 8, … in both directions in name order, which reconnects the cluster even if all nodes restart
-    /// together. Members that have left are included only if there are no others, since the whole cluster may
-    /// have been stopped for a restart.
+    /// together.
+    ///
+    /// A member that has left is included for ten minutes, because it may restart without data or seeds. If all
+    /// members have left, they are included until they are purged, since the whole cluster may have been stopped.
     pub fn contacts(&self) -> Vec<Address> {
-        let own = self.id();
-        let is_gone = |member: &Member| matches!(member.status, Status::Leaving | Status::Left);
-        let others = self.members().iter().filter(|member| member.id != *own);
-        let mut others: Vec<(&Member, &Address)> =
-            others.filter_map(|member| Some((member, member.address.as_ref()?))).collect();
-        if others.is_empty() {
+        let others = self.members().iter().filter(|member| member.id != *self.id() && !member.is_client());
+        let (mut departed, remaining): (Vec<&Member>, Vec<&Member>) =
+            others.partition(|member| matches!(member.status, Status::Leaving | Status::Left));
+        if !remaining.is_empty() {
+            departed.retain(|member| self.membership.inactive_for(&member.id, self.now) < DIAL_PERIOD);
+        }
+        let mut contacts = self.select_contacts(&remaining);
+        contacts.extend(self.select_contacts(&departed));
+        if contacts.is_empty() {
             return self.saved_contacts.clone();
         }
-        if others.iter().any(|(member, _)| !is_gone(member)) {
-            others.retain(|(member, _)| !is_gone(member));
+        if self.now < self.saved_contacts_expire_at {
+            contacts.extend(self.saved_contacts.iter().take(CONTACTS_ALL).cloned());
         }
-        if others.len() <= CONTACTS_ALL {
-            return others.into_iter().map(|(_, address)| address.clone()).collect();
+        contacts
+    }
+
+    /// Returns the addresses to save of these members, which are sorted by name.
+    fn select_contacts(&self, members: &[&Member]) -> Vec<Address> {
+        let count = members.len();
+        if count <= CONTACTS_ALL {
+            return members.iter().filter_map(|member| member.address.clone()).collect();
         }
-        let next = others.partition_point(|(member, _)| member.id < *own);
+        let successor = members.partition_point(|member| member.id < *self.id());
         let distances =
-            (0..usize::BITS).map(|power| 1 << power).take_while(|distance| *distance <= others.len() / 2);
-        let both = distances.flat_map(|distance| [distance - 1, others.len() - distance]);
-        both.map(|distance| others[(next + distance) % others.len()].1.clone()).collect()
+            (0..usize::BITS).map(|power| 1 << power).take_while(|distance| *distance <= count / 2);
+        let offsets = distances.flat_map(|distance| [distance - 1, count - distance]);
+        offsets.filter_map(|offset| members[(successor + offset) % count].address.clone()).collect()
     }
 }
 
@@ -103,25 +115,38 @@ mod tests {
     fn saved_contacts_are_kept_until_a_member_is_known() {
         let mut engine = engine(0, core::iter::empty());
         engine.rejoin(Vec::from([address(0), address(1)]), Instant::ZERO);
+        engine.tick(Instant::ZERO + DIAL_PERIOD);
         assert_eq!(engine.contacts(), [address(1)]);
         engine.merge_member(member(2, Status::Alive));
         assert_eq!(engine.contacts(), [address(2)]);
     }
 
     #[test]
-    fn last_node_to_leave_keeps_departed_members_as_contacts() {
-        let members = [Status::Left, Status::Leaving, Status::Alive].into_iter().enumerate();
-        assert_eq!(
-            contacts(2, members.map(|(number, status)| member(number, status))),
-            [address(0), address(1)]
-        );
+    fn saved_contact_of_an_absent_member_is_kept_for_ten_minutes() {
+        let mut engine = engine(0, core::iter::empty());
+        engine.rejoin(Vec::from([address(1), address(2)]), Instant::ZERO);
+        engine.merge_member(member(2, Status::Alive));
+        assert_eq!(engine.contacts(), [address(2), address(1)]);
+        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        assert_eq!(engine.contacts(), [address(2)]);
     }
 
     #[test]
-    fn contacts_include_down_members_but_not_departed_ones() {
+    fn last_node_to_leave_keeps_departed_members_as_contacts() {
+        let members = [Status::Left, Status::Leaving, Status::Alive].into_iter().enumerate();
+        let mut engine = engine(2, members.map(|(number, status)| member(number, status)));
+        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        assert_eq!(engine.contacts(), [address(0), address(1)]);
+    }
+
+    #[test]
+    fn contacts_include_down_members_and_recently_departed_ones() {
         let statuses = [Status::Alive, Status::Down, Status::Left, Status::Suspect, Status::Alive];
         let members = statuses.into_iter().enumerate().map(|(number, status)| member(number, status));
-        assert_eq!(contacts(4, members), [address(0), address(1), address(3)]);
+        let mut engine = engine(4, members);
+        assert_eq!(engine.contacts(), [address(0), address(1), address(3), address(2)]);
+        engine.tick(Instant::ZERO + DIAL_PERIOD);
+        assert_eq!(engine.contacts(), [address(0), address(1), address(3)]);
     }
 
     #[test]

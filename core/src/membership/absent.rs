@@ -11,7 +11,7 @@ use crate::time::{Duration, Instant};
 use alloc::vec::Vec;
 
 /// How long an absent member is dialled. Long enough for an upgrade that includes rebooting a large machine.
-const DIAL_PERIOD: Duration = Duration::from_secs(600);
+pub(crate) const DIAL_PERIOD: Duration = Duration::from_secs(600);
 
 /// Interval between dials of an absent member. A restarted node is dialled several times while it waits for
 /// its first peer.

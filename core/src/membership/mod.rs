@@ -22,7 +22,7 @@ mod refused;
 mod refutation;
 mod suspicion;
 
-pub(crate) use absent::DIAL_INTERVAL;
+pub(crate) use absent::{DIAL_INTERVAL, DIAL_PERIOD};
 pub use check::CheckResult;
 pub(crate) use death_reports::Verdict;
 pub(crate) use inactive::Due;
@@ -199,10 +199,7 @@ impl Membership {
     pub(crate) fn purge(&mut self, id: &NodeId) {
         if let Some(member) = self.list.member(id) {
             self.dead.purge(id, member.incarnation, member.status);
-            if self.own().is_outbound_only() && member.status == Status::Down {
-                // The member cannot dial this node to prove that it is alive, so the hubs' records must suffice.
-                self.dead.revive(id);
-            } else {
+            if !self.own().is_outbound_only() {
                 self.redials.add(member);
             }
             self.list.forget(id);
@@ -224,6 +221,11 @@ impl Membership {
         let listed = self.list.member(id).map(|member| (member.incarnation, member.status));
         let (incarnation, status) = listed.or_else(|| self.dead.purged(id))?;
         (status == Status::Left).then_some(incarnation)
+    }
+
+    /// Returns the last incarnation of a purged member.
+    pub(crate) fn purged_incarnation(&self, id: &NodeId) -> Option<Incarnation> {
+        self.dead.purged(id).map(|(incarnation, _)| incarnation)
     }
 
     /// Returns `true` if the node is a member or is remembered as a purged one.

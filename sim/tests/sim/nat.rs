@@ -1,5 +1,5 @@
 use crate::support::*;
-use rumormill_core::{MessageKind, Status};
+use rumormill_core::{MessageKind, Status, Tuning};
 use rumormill_sim::{Act, Condition, ExtendedScenario, Latency, Network, Scenario, Sim, Start};
 
 const LATENCY_MS: u64 = 10;
@@ -114,6 +114,33 @@ fn isolated_node_reports_no_member_as_alive_and_misleads_no_other() {
     apply(&mut sim, Act::Heal);
     within(&mut sim, 5_000, "reunited", |sim| all_alive(sim) && counted(sim, 1));
     assert_eq!(marked_as(&mut sim, &[Status::Suspect, Status::Down]), []);
+}
+
+#[test]
+fn node_that_is_isolated_beyond_the_retention_suspects_no_member_on_its_return() {
+    let mut sim = hubs_and_spokes(3, 3);
+    apply(&mut sim, Act::Tune(Tuning { forget_us: ms(20_000), ..Tuning::default() }));
+    apply(&mut sim, Act::Partition { groups: vec![vec![5]] });
+    run_for(&mut sim, 120_000);
+    assert_eq!(status_at(&sim, 0, 5), None);
+    assert_eq!(status_at(&sim, 5, 0), Some(Status::Down));
+    sim.take_trace();
+    apply(&mut sim, Act::Heal);
+    within(&mut sim, 10_000, "reunited", all_alive);
+    assert_eq!(marked_as(&mut sim, &[Status::Suspect]), []);
+}
+
+#[test]
+fn sides_that_have_purged_each_other_list_all_outbound_only_members_again() {
+    let mut sim = hubs_and_spokes(4, 4);
+    apply(&mut sim, Act::Tune(Tuning { forget_us: ms(20_000), ..Tuning::default() }));
+    apply(&mut sim, Act::Partition { groups: vec![vec![0, 1, 4, 5], vec![2, 3, 6, 7]] });
+    run_for(&mut sim, 120_000);
+    for node in 0..8 {
+        assert_eq!(engine(&sim, node).members().len(), 4, "node {node}");
+    }
+    apply(&mut sim, Act::Heal);
+    within(&mut sim, 60_000, "reunited", all_alive);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use rumormill_sim::{
 
 /// Scenarios that used to violate a property. Each comment describes the bug in the engine, simulator or
 /// checker that the scenarios below it exposed.
-const REGRESSIONS: [&str; 38] = [
+const REGRESSIONS: [&str; 45] = [
     // Two replicas that had both purged tombstones each requested a full resynchronisation of the other, and
     // both lost writes.
     include_str!("regressions/both-outdated.json"),
@@ -97,6 +97,16 @@ const REGRESSIONS: [&str; 38] = [
     include_str!("regressions/unconfirmed-write-omitted-from-repair.json"),
     // A restarted hub never learned of a member that only its outbound-only peer listed as down.
     include_str!("regressions/down-only-on-an-outbound-only-node.json"),
+    // An outbound-only node purged a member, and then accepted a record of that member without a later incarnation.
+    include_str!("regressions/purged-member-restarted-lower.json"),
+    include_str!("regressions/purged-while-isolated.json"),
+    // A member restarted with a lower incarnation than in an unconfirmed `Down` record, which never reached it.
+    include_str!("regressions/restarted-lower-before-the-purge.json"),
+    include_str!("regressions/restarted-lower-behind-a-partition.json"),
+    include_str!("regressions/restarted-lower-with-its-hub.json"),
+    // Restarting nodes lost the address of a stopped member, which then returned without data or seeds.
+    include_str!("regressions/contact-lost-in-a-second-restart.json"),
+    include_str!("regressions/contact-lost-after-a-leave.json"),
 ];
 
 #[test]
