@@ -40,11 +40,11 @@ pub struct Journal {
     pub is_torn: bool,
     /// The store that the node recovered when it started.
     initial_store: Store,
-    contacts: Vec<Address>,
+    initial_peer_addresses: Vec<Address>,
     /// Simulated time at which the last periodic commit started.
-    committed_at: Instant,
+    last_commit_at: Instant,
     /// Simulated time at which the next periodic commit is due.
-    next_at: Instant,
+    next_commit_at: Instant,
 }
 
 /// The data that a node recovers from its disk when it restarts.
@@ -67,13 +67,14 @@ pub type Storage = fn(&Journal, Writer, Limits) -> Found;
 
 /// A [`Storage`] function for a reliable disk, which preserves every completed commit.
 pub fn honest(journal: &Journal, writer: Writer, limits: Limits) -> Found {
-    let contacts = journal.finished().last().map_or(&journal.contacts, |commit| &commit.contacts).clone();
-    Found { contacts, ..Found::new(journal.committed_store(writer, limits)) }
+    let contacts =
+        journal.finished().last().map_or(&journal.initial_peer_addresses, |commit| &commit.contacts).clone();
+    Found { contacts, ..Found::from_recovered_store(journal.committed_store(writer, limits)) }
 }
 
 impl Found {
     /// Creates a recovery result that contains only `store`, with no peer addresses and an empty disk image.
-    pub(crate) fn new(store: Store) -> Self {
+    pub(crate) fn from_recovered_store(store: Store) -> Self {
         Self { store, contacts: Vec::new(), image: Arc::default(), is_lost: false }
     }
 }
@@ -91,9 +92,9 @@ impl Journal {
             power_failed,
             is_torn,
             initial_store,
-            contacts,
-            committed_at: now,
-            next_at: now,
+            initial_peer_addresses: contacts,
+            last_commit_at: now,
+            next_commit_at: now,
         }
     }
 
@@ -120,23 +121,23 @@ impl Journal {
     /// Performs the periodic commit if it is due. Call this before the engine handles an event, so that the
     /// commit contains only earlier changes.
     pub(crate) fn commit_if_due(&mut self, engine: &mut Engine<Store>, now: Instant) {
-        if now >= self.next_at {
+        if now >= self.next_commit_at {
             let changes = engine.save();
             // Commit only if the store has changed, because computing the peer addresses scans all members. A
             // change to the addresses alone is committed when the node stops.
             if !changes.is_empty() {
                 self.commits.push(Arc::new(Commit { changes, contacts: engine.contacts() }));
-                self.committed_at = self.next_at;
+                self.last_commit_at = self.next_commit_at;
             }
-            self.next_at = now + COMMIT_EVERY;
+            self.next_commit_at = now + COMMIT_EVERY;
         }
     }
 
     /// Appends a commit if the engine's store or its saved peer addresses have changed since the last one.
-    pub(crate) fn commit(&mut self, engine: &mut Engine<Store>) {
+    pub(crate) fn commit_if_changed(&mut self, engine: &mut Engine<Store>) {
         let changes = engine.save();
         let contacts = engine.contacts();
-        let saved = self.commits.last().map_or(&self.contacts, |commit| &commit.contacts);
+        let saved = self.commits.last().map_or(&self.initial_peer_addresses, |commit| &commit.contacts);
         if !changes.is_empty() || contacts != *saved {
             self.commits.push(Arc::new(Commit { changes, contacts }));
         }
@@ -146,6 +147,6 @@ impl Journal {
     pub(crate) fn record_power_failure(&mut self, engine: &mut Engine<Store>, now: Instant) {
         self.commit_if_due(engine, now);
         self.power_failed = true;
-        self.is_torn = !self.commits.is_empty() && now < self.committed_at + COMMIT_DURATION;
+        self.is_torn = !self.commits.is_empty() && now < self.last_commit_at + COMMIT_DURATION;
     }
 }

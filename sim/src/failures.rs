@@ -8,7 +8,7 @@
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario, ScenarioError};
 use crate::sim::Sim;
-use crate::steady::{broadcast, settle};
+use crate::steady::{measure_broadcast, run_until_links_established};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 use serde::{Deserialize, Serialize};
@@ -76,14 +76,14 @@ pub struct FailuresResult {
 
 /// Runs the experiment once. Returns an error if the parameters do not form a valid scenario.
 pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
-    let mut sim = Sim::new(config.scenario())?;
+    let mut sim = Sim::new(config.to_scenario())?;
     sim.keep_trace(0);
     sim.set_hashing(false);
     let mut rng = Rng::new(hash::part("failures", &[config.seed]));
-    settle(&mut sim);
+    run_until_links_established(&mut sim);
     for _ in 0..config.warm_up {
         let node = rng.below(config.nodes.into()) as u32;
-        broadcast(&mut sim, node, config.gap_us);
+        measure_broadcast(&mut sim, node, config.gap_us);
     }
     let failed = (u64::from(config.nodes) * u64::from(config.failed_percent.min(100)) / 100) as u32;
     let failed = failed.min(config.nodes - 1);
@@ -96,9 +96,9 @@ pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
         let reached = turns.map(|_| {
             let up: Vec<u32> = sim.iter().filter(|node| node.up).map(|node| node.index).collect();
             let node = up[rng.below(up.len() as u64) as usize];
-            let heard = broadcast(sim, node, config.gap_us);
-            last_ms = heard.last_us as f64 / 1_000.0;
-            f64::from(heard.nodes) / up.len() as f64
+            let reach = measure_broadcast(sim, node, config.gap_us);
+            last_ms = reach.last_delivery_latency_us as f64 / 1_000.0;
+            f64::from(reach.reached_nodes) / up.len() as f64
         });
         reached.collect::<Vec<f64>>()
     };
@@ -118,7 +118,7 @@ pub fn run(config: &FailuresConfig) -> Result<FailuresResult, ScenarioError> {
 }
 
 impl FailuresConfig {
-    fn scenario(&self) -> Scenario {
+    fn to_scenario(&self) -> Scenario {
         Scenario {
             name: "failures".into(),
             seed: self.seed,

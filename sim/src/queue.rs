@@ -26,7 +26,7 @@ pub(crate) enum Scheduled {
     /// A slow or resumed node handles those of its queued inputs that are due.
     Inbox { node: u32 },
     /// A flapping link is cut or restored, or a node under churn crashes or restarts.
-    Toggle { plan: u32 },
+    Toggle { schedule: u32 },
     /// An action of the scenario is due.
     Act { index: u32 },
     /// A condition of the scenario is due.
@@ -58,20 +58,20 @@ const RANK_ACT: u8 = 2;
 type Entry = Reverse<(Instant, u8, u64, Scheduled)>;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Queue {
+pub(crate) struct EventQueue {
     heap: BinaryHeap<Entry>,
-    sequence: u64,
+    last_insertion_number: u64,
 }
 
-impl Queue {
+impl EventQueue {
     pub(crate) fn push(&mut self, at: Instant, what: Scheduled) {
         let rank = match what {
             Scheduled::Act { .. } => RANK_ACT,
             Scheduled::Condition { .. } => RANK_CONDITION,
             _ => RANK_EVENT,
         };
-        self.sequence += 1;
-        self.heap.push(Reverse((at, rank, self.sequence, what)));
+        self.last_insertion_number += 1;
+        self.heap.push(Reverse((at, rank, self.last_insertion_number, what)));
     }
 
     pub(crate) fn peek(&self) -> Option<(Instant, Scheduled)> {
@@ -83,7 +83,7 @@ impl Queue {
     }
 
     /// Returns the time of the next event, or `None` if the queue is empty or the next event is an action.
-    pub(crate) fn next_event_before_acts(&self) -> Option<Instant> {
+    pub(crate) fn next_time_unless_act(&self) -> Option<Instant> {
         let Reverse((at, rank, _, _)) = self.heap.peek()?;
         (*rank != RANK_ACT).then_some(*at)
     }

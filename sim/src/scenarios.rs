@@ -20,7 +20,7 @@ pub fn named() -> Vec<Scenario> {
         twenty_percent_loss(),
         join_storm(),
         flapping_node(),
-        few_tokens(),
+        tight_rate_limit(),
     ]
 }
 
@@ -41,23 +41,29 @@ pub fn trace_hash_of(name: &str) -> Option<u64> {
 /// The even nodes are partitioned from the odd ones, both sides write, and the partition heals.
 fn partition_heals() -> Scenario {
     let evens = (0..15).map(|half| half * 2).collect();
-    scenario("partition-heals", 11, 30, 16_000, Network { latency: LONG_TAIL, ..Network::default() })
-        .with_acts([
-            (1_000, set(3, "color", "red")),
-            (2_000, Act::Partition { groups: vec![evens] }),
-            (4_000, set(4, "color", "green")),
-            (4_500, set(5, "color", "blue")),
-            (5_000, increment(6, "visits", 3)),
-            (5_000, increment(7, "visits", 4)),
-            (6_000, increment(8, "visits", -1)),
-            (12_000, Act::Heal),
-            (13_500, increment(1, "visits", 10)),
-        ])
+    scenario_without_acts(
+        "partition-heals",
+        11,
+        30,
+        16_000,
+        Network { latency: LONG_TAIL, ..Network::default() },
+    )
+    .with_acts([
+        (1_000, set(3, "color", "red")),
+        (2_000, Act::Partition { groups: vec![evens] }),
+        (4_000, set(4, "color", "green")),
+        (4_500, set(5, "color", "blue")),
+        (5_000, increment(6, "visits", 3)),
+        (5_000, increment(7, "visits", 4)),
+        (6_000, increment(8, "visits", -1)),
+        (12_000, Act::Heal),
+        (13_500, increment(1, "visits", 10)),
+    ])
 }
 
 /// Three nodes crash and restart without their data. Another node leaves.
 fn crash_and_restart() -> Scenario {
-    scenario("crash-and-restart", 12, 20, 20_000, Network::default()).with_acts([
+    scenario_without_acts("crash-and-restart", 12, 20, 20_000, Network::default()).with_acts([
         (1_000, set(2, "color", "red")),
         (1_500, increment(7, "visits", 5)),
         (2_000, crash(0)),
@@ -82,7 +88,7 @@ fn twenty_percent_loss() -> Scenario {
         ..Network::default()
     };
     let counts = (0..12).map(|i| (3_000 + u64::from(i) * 250, increment(i * 3, "visits", i64::from(i) + 1)));
-    scenario("twenty-percent-loss", 13, 50, 12_000, network)
+    scenario_without_acts("twenty-percent-loss", 13, 50, 12_000, network)
         .with_acts([(2_000, set(0, "color", "red"))])
         .with_acts(counts)
         .with_acts([(8_000, Act::Network(better))])
@@ -91,11 +97,13 @@ fn twenty_percent_loss() -> Scenario {
 /// 49 nodes join through one seed concurrently, and writes start before membership has converged.
 fn join_storm() -> Scenario {
     let network = Network { latency: LONG_TAIL, loss_ppm: 20_000, ..Network::default() };
-    Scenario { start: Start::Join, ..scenario("join-storm", 14, 50, 12_000, network) }.with_acts([
-        (500, set(0, "color", "red")),
-        (2_000, set(49, "color", "green")),
-        (5_000, set(25, "shape", "round")),
-    ])
+    Scenario { start: Start::Join, ..scenario_without_acts("join-storm", 14, 50, 12_000, network) }.with_acts(
+        [
+            (500, set(0, "color", "red")),
+            (2_000, set(49, "color", "green")),
+            (5_000, set(25, "shape", "round")),
+        ],
+    )
 }
 
 /// A node near the root of the broadcast tree crashes and restarts every three seconds.
@@ -103,7 +111,7 @@ fn flapping_node() -> Scenario {
     let tuning = Tuning { strategy: Strategy::Tree, ..Tuning::default() };
     let life =
         |from: u64| [(from, crash(1)), (from + 1_000, restart(1)), (from + 1_500, increment(1, "starts", 1))];
-    Scenario { tuning, ..scenario("flapping-node", 15, 16, 20_000, Network::default()) }
+    Scenario { tuning, ..scenario_without_acts("flapping-node", 15, 16, 20_000, Network::default()) }
         .with_acts(life(1_000))
         .with_acts([(4_000, crash(1)), (4_300, Act::CutLink { a: 0, b: 1 }), (5_000, restart(1))])
         .with_acts([(5_500, increment(1, "starts", 1))])
@@ -114,7 +122,7 @@ fn flapping_node() -> Scenario {
 }
 
 /// 40 writes in four seconds, with each node limited to nine messages per two seconds.
-fn few_tokens() -> Scenario {
+fn tight_rate_limit() -> Scenario {
     let limiter = LimiterConfig::Window { tokens: 9, period_us: Duration::from_secs(2), reserve: 3 };
     let tuning = Tuning { fanout: 2, limiter, ..Tuning::default() };
     let bucket = LimiterConfig::Bucket { capacity: 20, refill_per_s: 10, reserve: 2 };
@@ -123,16 +131,17 @@ fn few_tokens() -> Scenario {
         let key = format!("key-{}", i % 5);
         (1_000 + u64::from(i) * 100, Act::Set { node: i % 12, key, value: i.into() })
     });
-    let mut scenario = Scenario { tuning, ..scenario("few-tokens", 16, 12, 24_000, Network::default()) }
-        .with_acts(writes)
-        .with_acts([(12_000, Act::Tune(other))]);
+    let mut scenario =
+        Scenario { tuning, ..scenario_without_acts("few-tokens", 16, 12, 24_000, Network::default()) }
+            .with_acts(writes)
+            .with_acts([(12_000, Act::Tune(other))]);
     // Move one write a microsecond ahead of its slot in the 100 ms schedule.
     scenario.acts[31].at_us = Duration::from_micros(4_099_999);
     scenario
 }
 
 /// Returns a scenario without actions.
-fn scenario(name: &str, seed: u64, nodes: u32, until_ms: u64, network: Network) -> Scenario {
+fn scenario_without_acts(name: &str, seed: u64, nodes: u32, until_ms: u64, network: Network) -> Scenario {
     let until_us = Duration::from_millis(until_ms);
     Scenario { name: name.to_owned(), seed, nodes, network, until_us, ..Scenario::default() }
 }

@@ -67,61 +67,67 @@ fn shrink_with(
     find: impl Fn(&Scenario) -> Option<Violation>,
 ) -> Option<Shrunken> {
     let violation = find(scenario)?;
-    let mut shrinker = Shrinker { best: scenario.clone(), violation, runs: 1, runs_max, find };
+    let mut shrinker = Shrinker {
+        smallest_failing: scenario.clone(),
+        violation,
+        run_count: 1,
+        runs_max,
+        find_violation: find,
+    };
     loop {
-        let before = shrinker.best.clone();
-        shrinker.end_sooner();
-        shrinker.drop_acts();
-        shrinker.drop_nodes();
-        shrinker.simplify();
-        shrinker.shorten_spans();
-        if shrinker.best == before || shrinker.runs >= runs_max {
-            let Shrinker { best: scenario, violation, runs, .. } = shrinker;
+        let before = shrinker.smallest_failing.clone();
+        shrinker.try_ending_at_violation();
+        shrinker.try_removing_acts();
+        shrinker.try_removing_nodes();
+        shrinker.try_default_settings();
+        shrinker.try_halving_gaps_between_acts();
+        if shrinker.smallest_failing == before || shrinker.run_count >= runs_max {
+            let Shrinker { smallest_failing: scenario, violation, run_count: runs, .. } = shrinker;
             return Some(Shrunken { scenario, violation, runs });
         }
     }
 }
 
 struct Shrinker<F> {
-    best: Scenario,
+    smallest_failing: Scenario,
     violation: Violation,
-    runs: u32,
+    run_count: u32,
     runs_max: u32,
-    find: F,
+    find_violation: F,
 }
 
 impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     /// Runs a candidate scenario. If it violates the same property as the original scenario, keeps it as the
     /// best result so far and returns `true`.
     fn try_candidate(&mut self, candidate: Scenario) -> bool {
-        if candidate == self.best || self.runs >= self.runs_max {
+        if candidate == self.smallest_failing || self.run_count >= self.runs_max {
             return false;
         }
-        self.runs += 1;
-        let found = (self.find)(&candidate);
+        self.run_count += 1;
+        let found = (self.find_violation)(&candidate);
         let Some(violation) = found.filter(|found| found.is_same_kind(&self.violation)) else {
             return false;
         };
-        self.best = candidate;
+        self.smallest_failing = candidate;
         self.violation = violation;
         true
     }
 
     /// Tries to end the scenario at the time of the violation.
-    fn end_sooner(&mut self) {
+    fn try_ending_at_violation(&mut self) {
         let until_us = self.violation.at_us;
-        let mut candidate = Scenario { until_us, ..self.best.clone() };
+        let mut candidate = Scenario { until_us, ..self.smallest_failing.clone() };
         candidate.acts.retain(|timed| timed.at_us <= until_us);
         self.try_candidate(candidate);
     }
 
     /// Tries to remove actions in chunks of decreasing size.
-    fn drop_acts(&mut self) {
-        let mut chunk = self.best.acts.len().div_ceil(2);
+    fn try_removing_acts(&mut self) {
+        let mut chunk = self.smallest_failing.acts.len().div_ceil(2);
         while chunk > 0 {
             let mut from = 0;
-            while from < self.best.acts.len() {
-                let mut candidate = self.best.clone();
+            while from < self.smallest_failing.acts.len() {
+                let mut candidate = self.smallest_failing.clone();
                 let upto = (from + chunk).min(candidate.acts.len());
                 candidate.acts.drain(from..upto);
                 if !self.try_candidate(candidate) {
@@ -133,15 +139,15 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     }
 
     /// Tries to remove each node together with its actions, starting with the highest index.
-    fn drop_nodes(&mut self) {
-        for node in (0..self.best.nodes).rev() {
-            if self.best.nodes > 1 {
-                self.try_candidate(without_node(&self.best, node));
+    fn try_removing_nodes(&mut self) {
+        for node in (0..self.smallest_failing.nodes).rev() {
+            if self.smallest_failing.nodes > 1 {
+                self.try_candidate(without_node(&self.smallest_failing, node));
             }
         }
     }
 
-    fn simplify(&mut self) {
+    fn try_default_settings(&mut self) {
         let plain = Network::default();
         let parts: [fn(&mut Network, Network); 5] = [
             |network, plain| network.latency = plain.latency,
@@ -151,7 +157,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
             |network, plain| network.bandwidth_bytes_per_s = plain.bandwidth_bytes_per_s,
         ];
         for set in parts {
-            let mut candidate = self.best.clone();
+            let mut candidate = self.smallest_failing.clone();
             set(&mut candidate.network, plain);
             for timed in &mut candidate.acts {
                 if let Act::Network(network) = &mut timed.act {
@@ -160,7 +166,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
             }
             self.try_candidate(candidate);
         }
-        self.try_candidate(Scenario { start: Start::Known, ..self.best.clone() });
+        self.try_candidate(Scenario { start: Start::Known, ..self.smallest_failing.clone() });
         let defaults = Tuning::default();
         let settings: [fn(&mut Tuning, Tuning); 10] = [
             |tuning, defaults| tuning.limiter = defaults.limiter,
@@ -187,7 +193,7 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
             |tuning, defaults| tuning.strategy = defaults.strategy,
         ];
         for set in settings {
-            let mut candidate = self.best.clone();
+            let mut candidate = self.smallest_failing.clone();
             set(&mut candidate.tuning, defaults);
             for timed in &mut candidate.acts {
                 if let Act::Tune(tuning) = &mut timed.act {
@@ -199,14 +205,15 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
     }
 
     /// Tries to halve each gap of more than 200 ms between actions.
-    fn shorten_spans(&mut self) {
-        for from in 0..self.best.acts.len() {
-            let Some(at) = self.best.acts.get(from).map(|timed| timed.at_us) else { return };
-            let before = from.checked_sub(1).map_or(Duration::ZERO, |at| self.best.acts[at].at_us);
+    fn try_halving_gaps_between_acts(&mut self) {
+        for from in 0..self.smallest_failing.acts.len() {
+            let Some(at) = self.smallest_failing.acts.get(from).map(|timed| timed.at_us) else { return };
+            let before =
+                from.checked_sub(1).map_or(Duration::ZERO, |at| self.smallest_failing.acts[at].at_us);
             let pause = at.as_micros().saturating_sub(before.as_micros());
             if pause > 200_000 {
                 let cut = pause / 2;
-                let mut candidate = self.best.clone();
+                let mut candidate = self.smallest_failing.clone();
                 for timed in &mut candidate.acts[from..] {
                     timed.at_us = Duration::from_micros(timed.at_us.as_micros() - cut);
                 }
@@ -221,12 +228,12 @@ impl<F: Fn(&Scenario) -> Option<Violation>> Shrinker<F> {
 fn without_node(scenario: &Scenario, removed: u32) -> Scenario {
     let mut smaller = scenario.clone();
     smaller.nodes -= 1;
-    smaller.acts.retain_mut(|timed| renumber(&mut timed.act, removed));
+    smaller.acts.retain_mut(|timed| renumber_for_removed_node(&mut timed.act, removed));
     smaller
 }
 
 /// Adjusts an action for the removal of the node `removed`. Returns `false` if the action must be removed too.
-fn renumber(act: &mut Act, removed: u32) -> bool {
+fn renumber_for_removed_node(act: &mut Act, removed: u32) -> bool {
     if let Act::Partition { groups } = act {
         groups.iter_mut().for_each(|group| group.retain(|node| *node != removed));
         groups.retain(|group| !group.is_empty());
@@ -297,7 +304,7 @@ mod tests {
             ),
             (Act::Heal, Some(Act::Heal)),
         ] {
-            let stays = renumber(&mut act, 2);
+            let stays = renumber_for_removed_node(&mut act, 2);
             assert_eq!(stays.then_some(act), expected);
         }
     }

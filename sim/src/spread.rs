@@ -128,7 +128,7 @@ pub fn run(config: &SpreadConfig) -> Result<SpreadResult, ScenarioError> {
 
 /// Like [`run`], but first applies the topology in `stand`: [`Act::Zones`], [`Act::Distances`], or both.
 pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, ScenarioError> {
-    let mut sim = Sim::new(config.scenario())?;
+    let mut sim = Sim::new(config.to_scenario())?;
     for act in stand {
         act.check(config.nodes)?;
         sim.apply(act.clone()).expect("a topology action cannot fail");
@@ -138,10 +138,10 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     sim.keep_trace(0);
     sim.set_hashing(false);
     let mut rng = Rng::new(hash::part("spread", &[config.seed]));
-    sim.run_until(sim.now() + config.until_change(&mut rng), u32::MAX);
+    sim.run_until(sim.now() + config.draw_delay_before_write(&mut rng), u32::MAX);
 
     let node = rng.below(u64::from(config.nodes)) as u32;
-    let before = Traffic::of(&sim);
+    let before = WriteTraffic::sent_so_far(&sim);
     let change = Act::Set { node, key: "rumor".into(), value: true.into() };
     sim.apply(change).expect("no node crashes in this experiment, and the value is valid");
     let changed_at = sim.now();
@@ -154,10 +154,11 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
     let mut all_informed: Option<(Instant, u64)> = None;
     loop {
         if all_informed.is_none() && sim.informed() == config.nodes {
-            all_informed = Some((sim.now(), Traffic::of(&sim).messages - before.messages));
+            all_informed =
+                Some((sim.now(), WriteTraffic::sent_so_far(&sim).payload_messages - before.payload_messages));
         }
         if sim.now() >= check_at {
-            if config.is_quiet(&sim, all_informed.map(|(at, _)| at)) {
+            if config.has_write_traffic_ended(&sim, all_informed.map(|(at, _)| at)) {
                 break;
             }
             check_at = sim.now() + check_every;
@@ -168,7 +169,7 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
         sim.step();
     }
 
-    let spent = Traffic::of(&sim);
+    let spent = WriteTraffic::sent_so_far(&sim);
     let took = all_informed.map(|(at, _)| at.since(changed_at).as_micros());
     let in_rounds = if config.strategy == Strategy::Random { took } else { None };
     Ok(SpreadResult {
@@ -183,14 +184,14 @@ pub fn run_apart(config: &SpreadConfig, stand: &[Act]) -> Result<SpreadResult, S
         rounds: in_rounds.map(|took| took.div_ceil(config.interval_us.as_micros())),
         all_informed_ms: took.map(|took| took as f64 / 1_000.0),
         messages_at_all_informed: all_informed.map(|(_, messages)| messages),
-        messages_until_quiet: spent.messages - before.messages,
+        messages_until_quiet: spent.payload_messages - before.payload_messages,
         bytes_until_quiet: spent.bytes - before.bytes,
         hops_max: sim.latest().map_or(0, |watch| watch.hops_max()),
     })
 }
 
 impl SpreadConfig {
-    fn scenario(&self) -> Scenario {
+    fn to_scenario(&self) -> Scenario {
         let synchronous = self.strategy == Strategy::Random;
         let defaults = Tuning::default();
         let tuning = Tuning {
@@ -222,7 +223,7 @@ impl SpreadConfig {
 
     /// Returns how long the cluster runs before the measured write. This allows for at least two gossip
     /// rounds, and for all handshakes to complete.
-    fn until_change(&self, rng: &mut Rng) -> Duration {
+    fn draw_delay_before_write(&self, rng: &mut Rng) -> Duration {
         let interval = self.interval_us.as_micros();
         let settled = (2 * interval).max(20 * self.latency_us.as_micros()).next_multiple_of(interval);
         let offset = match self.strategy {
@@ -232,7 +233,7 @@ impl SpreadConfig {
         Duration::from_micros(settled + offset)
     }
 
-    fn is_quiet(&self, sim: &Sim, all_informed: Option<Instant>) -> bool {
+    fn has_write_traffic_ended(&self, sim: &Sim, all_informed: Option<Instant>) -> bool {
         if sim.owes_payload() {
             return false;
         }
@@ -248,16 +249,16 @@ impl SpreadConfig {
 /// The cumulative traffic that the experiment attributes to writes: the number of rumors and deltas, and the
 /// size in bytes of all messages that writes cause.
 #[derive(Debug, Clone, Copy)]
-struct Traffic {
-    messages: u64,
+struct WriteTraffic {
+    payload_messages: u64,
     bytes: u64,
 }
 
-impl Traffic {
-    fn of(sim: &Sim) -> Self {
+impl WriteTraffic {
+    fn sent_so_far(sim: &Sim) -> Self {
         let kinds = [MessageKind::Rumor, MessageKind::Delta, MessageKind::Digest];
         let caused: u64 = kinds.into_iter().map(|kind| sim.sent_of_kind(kind).bytes).sum();
         let offered = sim.sent(MessageKind::Summary, Cause::Tree).bytes;
-        Self { messages: sim.totals().payload_messages, bytes: caused + offered }
+        Self { payload_messages: sim.totals().payload_messages, bytes: caused + offered }
     }
 }

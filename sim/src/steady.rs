@@ -105,32 +105,32 @@ pub struct SteadyResult {
 
 /// Runs the experiment once. Returns an error if the parameters do not form a valid scenario.
 pub fn run(config: &SteadyConfig) -> Result<SteadyResult, ScenarioError> {
-    let mut sim = Sim::new(config.scenario())?;
+    let mut sim = Sim::new(config.to_scenario())?;
     sim.keep_trace(0);
     sim.set_hashing(false);
     let mut rng = Rng::new(hash::part("steady", &[config.seed]));
-    settle(&mut sim);
+    run_until_links_established(&mut sim);
     let one = rng.below(config.nodes.into()) as u32;
     let mut measured = Vec::new();
-    let mut before = Traffic::default();
+    let mut before = TrafficByKind::default();
     for turn in 0..config.warm_up + config.broadcasts {
         if turn == config.warm_up {
-            before = Traffic::of(&sim);
+            before = TrafficByKind::sent_so_far(&sim);
         }
         let node = match config.senders {
             Senders::One => one,
             Senders::Random => rng.below(config.nodes.into()) as u32,
         };
-        let heard = broadcast(&mut sim, node, config.gap_us);
+        let reach = measure_broadcast(&mut sim, node, config.gap_us);
         if turn >= config.warm_up {
-            measured.push(heard);
+            measured.push(reach);
         }
     }
-    Ok(config.result(&measured, Traffic::of(&sim).since(&before)))
+    Ok(config.summarize_broadcasts(&measured, TrafficByKind::sent_so_far(&sim).since(&before)))
 }
 
 /// Runs the simulation until all links are established and every node has had two rounds.
-pub(crate) fn settle(sim: &mut Sim) {
+pub(crate) fn run_until_links_established(sim: &mut Sim) {
     let Scenario { tuning, network, .. } = sim.scenario();
     let span = (tuning.interval_us * 2).as_micros().max(network.latency.median().as_micros() * 20);
     sim.run_until(sim.now() + Duration::from_micros(span), u32::MAX);
@@ -139,26 +139,30 @@ pub(crate) fn settle(sim: &mut Sim) {
 /// How far a write had spread when the next write was made: the number of nodes that had it, the time of its
 /// last delivery in microseconds after the write, and its maximum hop count.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reach {
-    pub(crate) nodes: u32,
-    pub(crate) last_us: u64,
+pub(crate) struct BroadcastReach {
+    pub(crate) reached_nodes: u32,
+    pub(crate) last_delivery_latency_us: u64,
     pub(crate) hops_max: u32,
 }
 
 /// Makes a write at a running node, advances the simulation by `gap`, and returns how far the write has
 /// spread.
-pub(crate) fn broadcast(sim: &mut Sim, node: u32, gap: Duration) -> Reach {
+pub(crate) fn measure_broadcast(sim: &mut Sim, node: u32, gap: Duration) -> BroadcastReach {
     let value = sim.now().as_micros().into();
     let write = Act::Set { node, key: "rumor".into(), value };
     sim.apply(write).expect("the node is running and the value is valid");
     sim.run_until(sim.now() + gap, u32::MAX);
     let watch = sim.latest().expect("there was a write");
     let last = watch.iter().flatten().map(|learned| learned.at).max().unwrap_or(watch.at);
-    Reach { nodes: sim.informed(), last_us: last.since(watch.at).as_micros(), hops_max: watch.hops_max() }
+    BroadcastReach {
+        reached_nodes: sim.informed(),
+        last_delivery_latency_us: last.since(watch.at).as_micros(),
+        hops_max: watch.hops_max(),
+    }
 }
 
 impl SteadyConfig {
-    fn scenario(&self) -> Scenario {
+    fn to_scenario(&self) -> Scenario {
         Scenario {
             name: "steady".into(),
             seed: self.seed,
@@ -169,12 +173,12 @@ impl SteadyConfig {
         }
     }
 
-    fn result(&self, measured: &[Reach], spent: Traffic) -> SteadyResult {
+    fn summarize_broadcasts(&self, measured: &[BroadcastReach], spent: TrafficByKind) -> SteadyResult {
         let per_broadcast = |sum: u64| sum as f64 / f64::from(self.broadcasts.max(1));
-        let sum = |value: fn(&Reach) -> u64| measured.iter().map(value).sum::<u64>();
-        let receivers = sum(|heard| u64::from(heard.nodes) - 1);
-        let payload = spent.of_kinds(&[MessageKind::Rumor, MessageKind::Delta]).messages;
-        let reached_min = measured.iter().map(|heard| heard.nodes).min().unwrap_or(0);
+        let sum = |value: fn(&BroadcastReach) -> u64| measured.iter().map(value).sum::<u64>();
+        let receivers = sum(|reach| u64::from(reach.reached_nodes) - 1);
+        let payload = spent.total_of_kinds(&[MessageKind::Rumor, MessageKind::Delta]).messages;
+        let reached_min = measured.iter().map(|reach| reach.reached_nodes).min().unwrap_or(0);
         SteadyResult {
             nodes: self.nodes,
             strategy: self.tuning.strategy,
@@ -182,14 +186,14 @@ impl SteadyConfig {
             seed: self.seed,
             reached_min: f64::from(reached_min) / f64::from(self.nodes),
             redundancy: if receivers == 0 { 0.0 } else { payload as f64 / receivers as f64 - 1.0 },
-            last_hop: per_broadcast(sum(|heard| heard.hops_max.into())),
-            hops_max: measured.iter().map(|heard| heard.hops_max).max().unwrap_or(0),
-            last_ms: per_broadcast(sum(|heard| heard.last_us)) / 1_000.0,
+            last_hop: per_broadcast(sum(|reach| reach.hops_max.into())),
+            hops_max: measured.iter().map(|reach| reach.hops_max).max().unwrap_or(0),
+            last_ms: per_broadcast(sum(|reach| reach.last_delivery_latency_us)) / 1_000.0,
             payload_messages: per_broadcast(payload),
-            announcements: per_broadcast(spent.of_kinds(&[MessageKind::Announce]).messages),
-            grafts: per_broadcast(spent.of_kinds(&[MessageKind::Graft]).messages),
-            prunes: per_broadcast(spent.of_kinds(&[MessageKind::Prune]).messages),
-            bytes: per_broadcast(spent.of_kinds(&WRITE_MESSAGE_KINDS).bytes),
+            announcements: per_broadcast(spent.total_of_kinds(&[MessageKind::Announce]).messages),
+            grafts: per_broadcast(spent.total_of_kinds(&[MessageKind::Graft]).messages),
+            prunes: per_broadcast(spent.total_of_kinds(&[MessageKind::Prune]).messages),
+            bytes: per_broadcast(spent.total_of_kinds(&WRITE_MESSAGE_KINDS).bytes),
         }
     }
 }
@@ -206,10 +210,10 @@ pub(crate) const WRITE_MESSAGE_KINDS: [MessageKind; 6] = [
 
 /// Traffic counters, indexed by message kind.
 #[derive(Debug, Clone, Copy, Default)]
-struct Traffic([Tally; MessageKind::ALL.len()]);
+struct TrafficByKind([Tally; MessageKind::ALL.len()]);
 
-impl Traffic {
-    fn of(sim: &Sim) -> Self {
+impl TrafficByKind {
+    fn sent_so_far(sim: &Sim) -> Self {
         Self(MessageKind::ALL.map(|kind| sim.sent_of_kind(kind)))
     }
 
@@ -221,7 +225,7 @@ impl Traffic {
         self
     }
 
-    fn of_kinds(&self, kinds: &[MessageKind]) -> Tally {
+    fn total_of_kinds(&self, kinds: &[MessageKind]) -> Tally {
         let totals = kinds.iter().map(|kind| self.0[*kind as usize]);
         totals.fold(Tally::default(), |sum, tally| Tally {
             messages: sum.messages + tally.messages,

@@ -12,22 +12,22 @@ pub(crate) const RECORDS_MAX_DEFAULT: u32 = 20_000;
 #[derive(Debug, Clone)]
 pub(crate) struct Tracer {
     hash: u64,
-    hashing: bool,
+    is_hashing_enabled: bool,
     records: VecDeque<TraceRecord>,
     records_max: u32,
-    skipped_records: u64,
-    buffer: Vec<u8>,
+    dropped_record_count: u64,
+    encoding_buffer: Vec<u8>,
 }
 
 impl Default for Tracer {
     fn default() -> Self {
         Self {
             hash: 0,
-            hashing: true,
+            is_hashing_enabled: true,
             records: VecDeque::new(),
             records_max: RECORDS_MAX_DEFAULT,
-            skipped_records: 0,
-            buffer: Vec::new(),
+            dropped_record_count: 0,
+            encoding_buffer: Vec::new(),
         }
     }
 }
@@ -35,18 +35,18 @@ impl Default for Tracer {
 impl Tracer {
     pub(crate) fn record(&mut self, at: Instant, node: Option<&NodeId>, event: TraceEvent) {
         let record = TraceRecord { at, node: node.cloned(), event };
-        if self.hashing {
-            self.buffer.clear();
-            let bytes = core::mem::take(&mut self.buffer);
-            self.buffer = postcard::to_extend(&record, bytes).expect("trace records always encode");
-            self.hash = xxh3_64_with_seed(&self.buffer, self.hash);
+        if self.is_hashing_enabled {
+            self.encoding_buffer.clear();
+            let bytes = core::mem::take(&mut self.encoding_buffer);
+            self.encoding_buffer = postcard::to_extend(&record, bytes).expect("trace records always encode");
+            self.hash = xxh3_64_with_seed(&self.encoding_buffer, self.hash);
         }
         if self.records_max == 0 {
             return;
         }
         if self.records.len() as u32 >= self.records_max {
             self.records.pop_front();
-            self.skipped_records += 1;
+            self.dropped_record_count += 1;
         }
         self.records.push_back(record);
     }
@@ -57,19 +57,19 @@ impl Tracer {
     }
 
     pub(crate) fn set_hashing(&mut self, hashing: bool) {
-        self.hashing = hashing;
+        self.is_hashing_enabled = hashing;
     }
 
-    pub(crate) fn keep(&mut self, records_max: u32) {
+    pub(crate) fn set_records_max(&mut self, records_max: u32) {
         self.records_max = records_max;
         while self.records.len() as u32 > records_max {
             self.records.pop_front();
-            self.skipped_records += u64::from(records_max > 0);
+            self.dropped_record_count += u64::from(records_max > 0);
         }
     }
 
-    pub(crate) fn take(&mut self) -> Vec<TraceRecord> {
-        let skipped_records = core::mem::take(&mut self.skipped_records);
+    pub(crate) fn take_records(&mut self) -> Vec<TraceRecord> {
+        let skipped_records = core::mem::take(&mut self.dropped_record_count);
         if skipped_records > 0
             && let Some(first) = self.records.front()
         {
@@ -88,19 +88,19 @@ mod tests {
     fn full_ring_reports_dropped_records_and_still_hashes_them() {
         let mut small = Tracer::default();
         let mut large = Tracer::default();
-        small.keep(3);
+        small.set_records_max(3);
         for at in 0..10 {
             for tracer in [&mut small, &mut large] {
                 tracer.record(Instant::from_micros(at), None, TraceEvent::Healed);
             }
         }
         assert_eq!(small.hash(), large.hash());
-        let records = small.take();
+        let records = small.take_records();
         assert_eq!(records[0].event, TraceEvent::Skipped(7));
         assert_eq!(records[0].at, Instant::from_micros(7));
         assert_eq!(records.len(), 4);
-        assert!(small.take().is_empty(), "records are returned only once");
-        assert_eq!(large.take().len(), 10);
+        assert!(small.take_records().is_empty(), "records are returned only once");
+        assert_eq!(large.take_records().len(), 10);
     }
 
     #[test]

@@ -38,12 +38,12 @@ pub struct Watch {
     pub at: Instant,
     /// For each node, when and from which peer it last received the write. An entry is kept when its node
     /// loses its data, because messages in which that node forwarded the write may still be in flight.
-    learned: Vec<Option<Learned>>,
-    /// Entries of `learned` that were replaced because the node lost its data and received the write again.
-    /// Each is paired with the node's index, oldest first.
+    delivery_by_node: Vec<Option<Learned>>,
+    /// Entries of `delivery_by_node` that were replaced because the node lost its data and received the write
+    /// again. Each is paired with the node's index, oldest first.
     replaced_deliveries: Vec<ReplacedDelivery>,
-    has_write: Vec<bool>,
-    informed: u32,
+    has_write_by_node: Vec<bool>,
+    informed_node_count: u32,
     hops_max: u32,
 }
 
@@ -54,7 +54,7 @@ struct ReplacedDelivery {
 }
 
 impl Watch {
-    pub(crate) fn new(
+    pub(crate) fn for_latest_write(
         number: u64,
         key: &str,
         node: u32,
@@ -79,20 +79,20 @@ impl Watch {
             place,
             key,
             at: now,
-            learned,
+            delivery_by_node: learned,
             replaced_deliveries,
-            has_write,
-            informed: 1,
+            has_write_by_node: has_write,
+            informed_node_count: 1,
             hops_max: 0,
         }
     }
 
     /// Returns how a node received the write, or `None` if the node does not have it.
     pub fn learned(&self, node: u32) -> Option<Learned> {
-        self.has_write
+        self.has_write_by_node
             .get(node as usize)
             .filter(|has_write| **has_write)
-            .and_then(|_| self.learned[node as usize])
+            .and_then(|_| self.delivery_by_node[node as usize])
     }
 
     /// Returns the nodes through which the write travelled from the writing node to `node`. Each element is a
@@ -109,7 +109,7 @@ impl Watch {
                 self.replaced_deliveries.iter().filter(|replaced| replaced.node == learned.from);
             let mut of_sender = replaced_deliveries
                 .map(|replaced| replaced.delivery)
-                .chain(self.learned[learned.from as usize]);
+                .chain(self.delivery_by_node[learned.from as usize]);
             let previous =
                 of_sender.rfind(|delivery| delivery.hops < learned.hops && delivery.at <= learned.at);
             next = previous.map(|delivery| (learned.from, delivery));
@@ -120,7 +120,7 @@ impl Watch {
 
     /// Returns the number of running nodes that have the write.
     pub fn informed(&self) -> u32 {
-        self.informed
+        self.informed_node_count
     }
 
     /// Returns the maximum number of hops over which the write reached a node.
@@ -130,9 +130,9 @@ impl Watch {
 
     /// Returns the result of [`Watch::learned`] for each node, in index order.
     pub fn iter(&self) -> impl Iterator<Item = Option<Learned>> {
-        self.learned
+        self.delivery_by_node
             .iter()
-            .zip(&self.has_write)
+            .zip(&self.has_write_by_node)
             .map(|(learned, has_write)| if *has_write { *learned } else { None })
     }
 
@@ -153,32 +153,41 @@ impl Watch {
         engine: &Engine<Store>,
         now: Instant,
     ) -> bool {
-        if self.has_write[node as usize] || !self.is_seen(engine) {
+        if self.has_write_by_node[node as usize] || !self.is_seen(engine) {
             return false;
         }
-        let hops = self.learned[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
-        let before =
-            self.learned[node as usize].replace(Learned { at: now, hops, from, by: Some((kind, cause)) });
+        let hops = self.delivery_by_node[from as usize].map_or(0, |learned| learned.hops).saturating_add(1);
+        let before = self.delivery_by_node[node as usize].replace(Learned {
+            at: now,
+            hops,
+            from,
+            by: Some((kind, cause)),
+        });
         self.replaced_deliveries.extend(before.map(|delivery| ReplacedDelivery { node, delivery }));
-        self.has_write[node as usize] = true;
-        self.informed += 1;
+        self.has_write_by_node[node as usize] = true;
+        self.informed_node_count += 1;
         self.hops_max = self.hops_max.max(hops);
         true
     }
 
     /// Counts a restarted node as having the tracked write again if its recovered store contains the write.
     /// The time and sender of the original delivery are kept.
-    pub(crate) fn recover(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
+    pub(crate) fn on_node_recovered(&mut self, node: u32, engine: &Engine<Store>, now: Instant) {
         if self.is_seen(engine) {
-            self.learned[node as usize].get_or_insert(Learned { at: now, hops: 0, from: node, by: None });
-            self.has_write[node as usize] = true;
-            self.informed += 1;
+            self.delivery_by_node[node as usize].get_or_insert(Learned {
+                at: now,
+                hops: 0,
+                from: node,
+                by: None,
+            });
+            self.has_write_by_node[node as usize] = true;
+            self.informed_node_count += 1;
         }
     }
 
     /// Removes a stopped node from the set of nodes that have the tracked write.
-    pub(crate) fn forget(&mut self, node: u32) {
-        let had = std::mem::take(&mut self.has_write[node as usize]);
-        self.informed -= u32::from(had);
+    pub(crate) fn on_node_stopped(&mut self, node: u32) {
+        let had = std::mem::take(&mut self.has_write_by_node[node as usize]);
+        self.informed_node_count -= u32::from(had);
     }
 }

@@ -4,32 +4,32 @@
 //! has all writes that any running node has kept. A write remains readable until it is overwritten.
 
 use super::expected::Mismatch;
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 
-pub(super) struct Acknowledged;
+pub(super) struct LostWriteChecker;
 
-impl Checker for Acknowledged {
+impl Checker for LostWriteChecker {
     fn property(&self) -> Property {
         Property::Acknowledged
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        view.mismatch(|mismatch| match mismatch {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        context.fail_on_mismatch(|mismatch| match mismatch {
             Mismatch::Lost(what) => Some(what),
             _ => None,
         })?;
-        if !view.is_due(|bounds| bounds.equal) {
+        if !context.has_deadline_passed(|bounds| bounds.equal) {
             return Ok(());
         }
-        let up = || view.sim.iter().filter(|node| node.up);
+        let up = || context.sim.iter().filter(|node| node.up);
         for keeper in up() {
             for other in up() {
-                let lost = view
+                let lost = context
                     .ledger
-                    .required_writes(keeper.index)
-                    .first_not_in(view.ledger.seen_writes(other.index));
+                    .writes_to_retain(keeper.index)
+                    .first_not_in(context.ledger.seen_writes(other.index));
                 if let Some(write) = lost {
-                    let write = view.ledger.describe(write, view.sim);
+                    let write = context.ledger.describe_write(write, context.sim);
                     return Err(format!("{} had {write}, but it is missing on {}", keeper.id, other.id));
                 }
             }

@@ -5,25 +5,25 @@
 //! module), or the node may have been partitioned when it marked the member as down. The `ledger` module
 //! checks that sequence numbers and seen writes never regress.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use rumormill_core::{Generation, Members, Status};
 
 /// The generation and member list of each node at the previous check.
 #[derive(Default)]
-pub(super) struct Backwards(Vec<(Generation, Members)>);
+pub(super) struct MemberRegressionChecker(Vec<(Generation, Members)>);
 
-impl Checker for Backwards {
+impl Checker for MemberRegressionChecker {
     fn property(&self) -> Property {
         Property::Backwards
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        self.0.resize_with(view.sim.nodes() as usize, Default::default);
-        for (node, (generation, last)) in view.sim.iter().zip(&mut self.0) {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        self.0.resize_with(context.sim.nodes() as usize, Default::default);
+        for (node, (generation, last)) in context.sim.iter().zip(&mut self.0) {
             let Some(engine) = node.engine else { continue };
             let members = engine.members();
             if *generation == node.generation {
-                find_regression(last, members, !view.fault_history.is_faultless())
+                find_member_regression(last, members, !context.fault_history.has_only_stops_and_restarts())
                     .map_or(Ok(()), |what| Err(format!("{} {what}", node.id)))?;
             }
             *generation = node.generation;
@@ -33,7 +33,7 @@ impl Checker for Backwards {
     }
 }
 
-fn find_regression(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String> {
+fn find_member_regression(last: &Members, now: &Members, may_be_wrong: bool) -> Option<String> {
     last.iter().find_map(|was| match now.member(&was.id) {
         None => None,
         Some(is) if (is.incarnation, is.status) >= (was.incarnation, was.status) => None,

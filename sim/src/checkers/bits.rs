@@ -15,7 +15,7 @@ impl BitSet {
         self.0[at / 64] |= 1 << (at % 64);
     }
 
-    pub(crate) fn extend(&mut self, other: &Self) {
+    pub(crate) fn insert_all(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
         }
@@ -63,7 +63,7 @@ mod tests {
         small.insert(0);
         assert_eq!(large.first_not_in(&small), Some(63));
         assert_eq!(small.first_not_in(&large), None);
-        small.extend(&large);
+        small.insert_all(&large);
         assert_eq!(small, large);
         small.insert(70);
         small.remove_all(&large);

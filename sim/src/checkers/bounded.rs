@@ -1,22 +1,22 @@
 //! Checks that collections that grow with external input stay within their limits: links, members, peers with
 //! pending messages, and members with outstanding requests.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use rumormill_core::engine::PASSING_LINKS;
 
-pub(super) struct Bounded;
+pub(super) struct SizeLimitChecker;
 
-impl Checker for Bounded {
+impl Checker for SizeLimitChecker {
     fn property(&self) -> Property {
         Property::Bounded
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        let nodes = view.sim.nodes();
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        let nodes = context.sim.nodes();
         // A node dials up to `links_max` links, and keeps up to twice as many including incoming ones. It may
         // briefly exceed this total by the factor `PASSING_LINKS`, to refer joining nodes to other members.
-        let links_max = view.fault_history.links_max().saturating_mul(2 * PASSING_LINKS);
-        for node in view.sim.iter() {
+        let links_max = context.fault_history.highest_link_limit().saturating_mul(2 * PASSING_LINKS);
+        for node in context.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let sizes = [
                 ("links", engine.link_count(), links_max),

@@ -45,15 +45,20 @@ impl Bounds {
         let log = u64::from(nodes.max(2).ilog2()) + 1;
         let round = tuning.interval_us * (100 + u64::from(tuning.jitter_percent));
         let round = Duration::from_micros(round.as_micros() / 100) + network.latency.longest() * 4;
-        let rounds =
-            round * (8 + 4 * log) * Self::slowed_by_limit(tuning, nodes)? * Self::slowed_by_loss(network);
-        let members = JOIN_BACKOFF_MAX.min(disturbed * 2) + TIMEOUTS + detection(tuning, nodes) + rounds * 2;
+        let rounds = round
+            * (8 + 4 * log)
+            * Self::rate_limit_slowdown_factor(tuning, nodes)?
+            * Self::loss_slowdown_factor(network);
+        let members = JOIN_BACKOFF_MAX.min(disturbed * 2)
+            + TIMEOUTS
+            + failure_detection_time_max(tuning, nodes)
+            + rounds * 2;
         Some(Self { members, equal: members + rounds })
     }
 
     /// Returns the factor by which the rate limiter slows down gossip rounds, or `None` if it blocks all
     /// messages.
-    fn slowed_by_limit(tuning: &Tuning, nodes: u32) -> Option<u64> {
+    fn rate_limit_slowdown_factor(tuning: &Tuning, nodes: u32) -> Option<u64> {
         let (tokens, period_us) = match tuning.limiter {
             LimiterConfig::Unlimited => return Some(1),
             LimiterConfig::Bucket { capacity: 0, .. } | LimiterConfig::Window { tokens: 0, .. } => {
@@ -74,7 +79,7 @@ impl Bounds {
         Some(1 + wanted / per_round.max(1) + per_window)
     }
 
-    fn slowed_by_loss(network: &Network) -> u64 {
+    fn loss_slowdown_factor(network: &Network) -> u64 {
         1 + u64::from(network.loss_ppm) / 100_000
     }
 }
@@ -82,7 +87,7 @@ impl Bounds {
 /// Returns an upper bound on the suspicion timeout. The minimum timeout is the probe timeout times
 /// `suspicion_mult` times log10 of the cluster size (at least 1), and the maximum is `suspicion_max_mult`
 /// times that.
-pub(crate) fn suspicion_longest(tuning: &Tuning, nodes: u32) -> Duration {
+pub(crate) fn suspicion_timeout_max(tuning: &Tuning, nodes: u32) -> Duration {
     let log = u64::from(nodes.max(10).ilog10()) + u64::from(nodes > 10);
     tuning.probe_us * log * u64::from(tuning.suspicion_mult) * u64::from(tuning.suspicion_max_mult)
 }
@@ -90,7 +95,7 @@ pub(crate) fn suspicion_longest(tuning: &Tuning, nodes: u32) -> Duration {
 /// Returns an upper bound on the time to mark an unresponsive member as down. It is the sum of the wait until
 /// the member is probed, two probe timeouts at their maximum length (worst Lifeguard local health), and the
 /// suspicion timeout.
-fn detection(tuning: &Tuning, nodes: u32) -> Duration {
+fn failure_detection_time_max(tuning: &Tuning, nodes: u32) -> Duration {
     let patience = tuning.probe_us * (u64::from(tuning.local_health_max) + 1);
-    tuning.interval_us * UNPROBED_ROUNDS_MAX + patience * 2 + suspicion_longest(tuning, nodes)
+    tuning.interval_us * UNPROBED_ROUNDS_MAX + patience * 2 + suspicion_timeout_max(tuning, nodes)
 }

@@ -8,7 +8,7 @@
 //! [`Property`] is released and cannot gain a variant, so violations are reported as
 //! [`Property::Convergence`].
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use crate::scenario::{Act, Condition, ExtendedScenario, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
@@ -24,24 +24,24 @@ const SETTLING_ROUNDS: u64 = 4;
 /// Additional time for dialling new neighbours. A link can be evicted only after a second without use.
 const EVICTION_DELAY: Duration = Duration::from_secs(2);
 
-pub(super) struct Broadcast {
+pub(super) struct BroadcastChecker {
     /// Whether the settings and all actions so far allow the check.
     is_applicable: bool,
-    nodes: u32,
+    node_count: u32,
     links_max: u32,
     has_zones: bool,
-    interval: Duration,
+    gossip_interval: Duration,
     /// The longest latency between two nodes.
-    latency: Duration,
+    latency_max: Duration,
     /// When a member list last changed, or a message was last delayed or lost.
-    disturbed_at: Instant,
+    last_disturbed_at: Instant,
     /// When a write was last made or received as a rumor.
-    active_at: Instant,
+    last_write_or_rumor_at: Instant,
     /// The hop count of each node that the write under observation has reached. Empty if there is none.
-    hops: BTreeMap<NodeId, u32>,
+    hops_by_reached_node: BTreeMap<NodeId, u32>,
 }
 
-impl Broadcast {
+impl BroadcastChecker {
     pub(super) fn new(scenario: &ExtendedScenario) -> Self {
         let Scenario { tuning, network, nodes, .. } = scenario.base;
         let mut conditions = scenario.conditions.iter().map(|timed| &timed.condition);
@@ -50,20 +50,21 @@ impl Broadcast {
                 && conditions.all(|condition| matches!(condition, Condition::OutboundOnly { .. }))
                 && [LimiterConfig::Unlimited, LimiterConfig::default()].contains(&tuning.limiter)
                 && network == Network { latency: network.latency, ..Network::default() },
-            nodes,
+            node_count: nodes,
             links_max: tuning.links_max,
             has_zones: false,
-            interval: tuning.interval_us,
-            latency: network.latency.longest(),
-            disturbed_at: Instant::ZERO,
-            active_at: Instant::ZERO,
-            hops: BTreeMap::new(),
+            gossip_interval: tuning.interval_us,
+            latency_max: network.latency.longest(),
+            last_disturbed_at: Instant::ZERO,
+            last_write_or_rumor_at: Instant::ZERO,
+            hops_by_reached_node: BTreeMap::new(),
         }
     }
 
     /// Returns the maximum number of hops while `paused` nodes are paused.
-    fn hops_max(&self, paused: u32) -> u32 {
-        let root = |fingers| (1_u32..).find(|base| base.saturating_pow(fingers) >= self.nodes).unwrap_or(1);
+    fn allowed_hops(&self, paused: u32) -> u32 {
+        let root =
+            |fingers| (1_u32..).find(|base| base.saturating_pow(fingers) >= self.node_count).unwrap_or(1);
         // Gateways can take half of the link budget.
         let fingers = (self.links_max / if self.has_zones { 4 } else { 2 }).clamp(2, u32::BITS);
         // More fingers must never give a deeper broadcast than the bound for fewer fingers.
@@ -72,48 +73,50 @@ impl Broadcast {
         bound * 8 / 7 + paused * root(fingers) + u32::from(self.has_zones)
     }
 
-    fn is_idle(&self, now: Instant) -> bool {
-        now.since(self.active_at) > self.latency * LATENCIES_PER_HOP
+    fn has_broadcast_ended(&self, now: Instant) -> bool {
+        now.since(self.last_write_or_rumor_at) > self.latency_max * LATENCIES_PER_HOP
     }
 
-    fn is_settled(&self, now: Instant) -> bool {
-        let settling = self.interval * SETTLING_ROUNDS + EVICTION_DELAY + self.latency * LATENCIES_PER_HOP;
-        now.since(self.disturbed_at) >= settling
+    fn has_topology_settled(&self, now: Instant) -> bool {
+        let settling =
+            self.gossip_interval * SETTLING_ROUNDS + EVICTION_DELAY + self.latency_max * LATENCIES_PER_HOP;
+        now.since(self.last_disturbed_at) >= settling
     }
 
     fn record_disturbance(&mut self, at: Instant) {
-        self.disturbed_at = at;
-        self.hops.clear();
+        self.last_disturbed_at = at;
+        self.hops_by_reached_node.clear();
     }
 }
 
 /// Returns `true` if the responsive nodes have equal member lists, in which they and no others are alive.
-fn agree_on_members(sim: &Sim) -> bool {
+fn responsive_nodes_agree_on_members(sim: &Sim) -> bool {
     let mut lists = sim.iter().filter(|node| !node.paused).map(|node| Some(node.engine?.members()));
     let Some(Some(first)) = lists.next() else { return false };
     lists.all(|list| list.is_some_and(|list| list.hash() == first.hash()))
         && sim.iter().all(|node| (first.status(node.id) == Some(Status::Alive)) != node.paused)
 }
 
-impl Checker for Broadcast {
+impl Checker for BroadcastChecker {
     fn property(&self) -> Property {
         Property::Convergence
     }
 
-    fn on_act(&mut self, act: &Act, view: &View<'_>) {
-        let sim = view.sim;
-        let now = view.sim.now();
-        self.hops.clear();
+    fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {
+        let sim = context.sim;
+        let now = context.sim.now();
+        self.hops_by_reached_node.clear();
         if let Some((node, _)) = act.write_target() {
             let writer = sim.node(node);
             let is_broadcast = matches!(act, Act::Set { .. })
                 && sim.latest().is_some_and(|write| write.at == now)
                 && writer.engine.is_some_and(|engine| engine.state().may_tell());
-            let is_quiet = self.is_applicable && self.is_idle(now) && self.is_settled(now);
-            if is_broadcast && is_quiet && agree_on_members(sim) {
-                self.hops.insert(writer.id.clone(), 0);
+            let is_quiet =
+                self.is_applicable && self.has_broadcast_ended(now) && self.has_topology_settled(now);
+            if is_broadcast && is_quiet && responsive_nodes_agree_on_members(sim) {
+                self.hops_by_reached_node.insert(writer.id.clone(), 0);
             }
-            self.active_at = now;
+            self.last_write_or_rumor_at = now;
             return;
         }
         self.record_disturbance(now);
@@ -121,23 +124,23 @@ impl Checker for Broadcast {
             Act::Pause { .. } => {}
             Act::Zones { sizes, latency } => {
                 self.has_zones = true;
-                self.latency = self.latency.max(latency.longest());
+                self.latency_max = self.latency_max.max(latency.longest());
                 // The gateways of a small zone cannot accept links from all members of a much larger one.
-                let rest = self.nodes.saturating_sub(sizes.iter().sum());
+                let rest = self.node_count.saturating_sub(sizes.iter().sum());
                 let sizes = || sizes.iter().copied().chain([rest]).filter(|size| *size > 0);
                 let are_even = sizes().max() <= sizes().min().map(|size| size * 2);
-                self.is_applicable &= are_even || self.nodes <= self.links_max;
+                self.is_applicable &= are_even || self.node_count <= self.links_max;
             }
             _ => self.is_applicable = false,
         }
     }
 
-    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
         match (&record.event, &record.node) {
             (TraceEvent::Node(Event::Received { from, kind: MessageKind::Rumor, .. }), Some(node)) => {
-                self.active_at = record.at;
-                if let Some(hops) = self.hops.get(from).copied() {
-                    self.hops.entry(node.clone()).or_insert(hops + 1);
+                self.last_write_or_rumor_at = record.at;
+                if let Some(hops) = self.hops_by_reached_node.get(from).copied() {
+                    self.hops_by_reached_node.entry(node.clone()).or_insert(hops + 1);
                 }
             }
             (
@@ -155,24 +158,24 @@ impl Checker for Broadcast {
         Ok(())
     }
 
-    fn on_records_end(&mut self, view: &View<'_>) -> Result<(), String> {
-        if self.hops.is_empty() || !self.is_idle(view.sim.now()) {
+    fn after_trace_batch(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        if self.hops_by_reached_node.is_empty() || !self.has_broadcast_ended(context.sim.now()) {
             return Ok(());
         }
-        let hops = std::mem::take(&mut self.hops);
-        let Some(write) = view.sim.latest() else { return Ok(()) };
-        let most = self.hops_max(view.sim.iter().filter(|node| node.paused).count() as u32);
-        for node in view.sim.iter().filter(|node| !node.paused) {
+        let hops = std::mem::take(&mut self.hops_by_reached_node);
+        let Some(write) = context.sim.latest() else { return Ok(()) };
+        let most = self.allowed_hops(context.sim.iter().filter(|node| node.paused).count() as u32);
+        for node in context.sim.iter().filter(|node| !node.paused) {
             // A hub adds a hop for an outbound-only writer, and one for an outbound-only reader.
             let most = most
-                + u32::from(view.sim.is_outbound_only(write.node))
-                + u32::from(view.sim.is_outbound_only(node.index));
+                + u32::from(context.sim.is_outbound_only(write.node))
+                + u32::from(context.sim.is_outbound_only(node.index));
             let outcome = match hops.get(node.id) {
                 Some(hops) if *hops <= most => continue,
                 Some(hops) => format!("took {hops} hops to reach {}; the limit is {most}", node.id),
                 None => format!("did not reach {}", node.id),
             };
-            let writer = view.sim.node(write.node).id;
+            let writer = context.sim.node(write.node).id;
             return Err(format!("the broadcast of '{}' from {writer} {outcome}", write.key));
         }
         Ok(())

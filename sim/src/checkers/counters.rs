@@ -3,17 +3,17 @@
 //! lost.
 
 use super::expected::Mismatch;
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 
-pub(super) struct Counters;
+pub(super) struct CounterChecker;
 
-impl Checker for Counters {
+impl Checker for CounterChecker {
     fn property(&self) -> Property {
         Property::Counters
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        view.mismatch(|mismatch| match mismatch {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        context.fail_on_mismatch(|mismatch| match mismatch {
             Mismatch::Miscounted(what) => Some(what),
             _ => None,
         })

@@ -2,17 +2,17 @@
 //! later write recreated it. Also checks that no node reads data that was never written.
 
 use super::expected::Mismatch;
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 
-pub(super) struct Deleted;
+pub(super) struct ResurrectionChecker;
 
-impl Checker for Deleted {
+impl Checker for ResurrectionChecker {
     fn property(&self) -> Property {
         Property::Deleted
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        view.mismatch(|mismatch| match mismatch {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        context.fail_on_mismatch(|mismatch| match mismatch {
             Mismatch::Resurrected(what) => Some(what),
             _ => None,
         })

@@ -3,42 +3,42 @@
 //!
 //! Nodes purge a member at slightly different times, so a member is no longer compared once its purge is near.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Engine, Instance, Instant, NodeId, Status, Store};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Default)]
-pub(super) struct DownMembers {
+pub(super) struct DownMemberChecker {
     /// When each member was first marked as inactive by any node.
-    inactive_since: BTreeMap<NodeId, Instant>,
+    first_marked_inactive_at: BTreeMap<NodeId, Instant>,
 }
 
-impl Checker for DownMembers {
+impl Checker for DownMemberChecker {
     fn property(&self) -> Property {
         Property::Dead
     }
 
-    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
         if let TraceEvent::Node(Event::Member { id, status, .. }) = &record.event
             && !status.is_active()
         {
-            self.inactive_since.entry(id.clone()).or_insert(record.at);
+            self.first_marked_inactive_at.entry(id.clone()).or_insert(record.at);
         }
         Ok(())
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        if !view.is_due(|bounds| bounds.members) {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        if !context.has_deadline_passed(|bounds| bounds.members) {
             return Ok(());
         }
-        let engines: Vec<&Engine<Store>> = view.sim.iter().filter_map(|node| node.engine).collect();
-        for stopped in view.sim.iter().filter(|node| !node.up) {
-            let Some(since) = self.inactive_since.get(stopped.id) else { continue };
+        let engines: Vec<&Engine<Store>> = context.sim.iter().filter_map(|node| node.engine).collect();
+        for stopped in context.sim.iter().filter(|node| !node.up) {
+            let Some(since) = self.first_marked_inactive_at.get(stopped.id) else { continue };
             // The factor allows for clocks that run fast.
-            if view.sim.now().since(*since) * 2 < view.fault_history.member_retention() {
-                compare(stopped.id, &engines)?;
+            if context.sim.now().since(*since) * 2 < context.fault_history.inactive_member_retention() {
+                check_agreement_on_down_member(stopped.id, &engines)?;
             }
         }
         Ok(())
@@ -46,19 +46,19 @@ impl Checker for DownMembers {
 }
 
 /// Fails if one of the `engines` lists the member as down, and another one disagrees.
-fn compare(id: &NodeId, engines: &[&Engine<Store>]) -> Result<(), String> {
+fn check_agreement_on_down_member(id: &NodeId, engines: &[&Engine<Store>]) -> Result<(), String> {
     let Some(witness) = engines.iter().find(|engine| engine.members().status(id) == Some(Status::Down))
     else {
         return Ok(());
     };
-    let expected = instances(witness, id);
+    let expected = service_instances_of(witness, id);
     for engine in engines {
         let status = engine.members().status(id);
         if status != Some(Status::Down) {
             let status = status.map_or("unknown", Status::as_str);
             return Err(format!("{id} is down on {}, but {status} on {}", witness.id(), engine.id()));
         }
-        if instances(engine, id) != expected {
+        if service_instances_of(engine, id) != expected {
             return Err(format!(
                 "{id} is down, and has different instances on {} and {}",
                 witness.id(),
@@ -69,6 +69,6 @@ fn compare(id: &NodeId, engines: &[&Engine<Store>]) -> Result<(), String> {
     Ok(())
 }
 
-fn instances(engine: &Engine<Store>, id: &NodeId) -> Vec<Arc<Instance>> {
+fn service_instances_of(engine: &Engine<Store>, id: &NodeId) -> Vec<Arc<Instance>> {
     engine.instances().filter(|(member, _)| member.id == *id).map(|(_, instance)| instance).collect()
 }

@@ -13,7 +13,7 @@
 //! to the values that it had replaced.
 
 use super::bits::BitSet;
-use super::ledger::{AcceptedWrite, Effect, Ledger};
+use super::ledger::{AcceptedWrite, WriteEffect, WriteLedger};
 use rumormill_core::store::{Key, Kind, Reading, Store, Value};
 use rumormill_core::{Duration, Instant, Writer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,27 +41,31 @@ pub(crate) struct ReadTime {
 ///
 /// The model is first evaluated strictly, and then allowing for writers that had purged tombstones and
 /// expired values. A mismatch is returned only if both evaluations find one.
-pub(crate) fn compare(
-    ledger: &Ledger,
+pub(crate) fn compare_with_model(
+    ledger: &WriteLedger,
     (key, writes): (&Key, &[u32]),
     seen_writes: &BitSet,
     store: &Store,
-    moment: ReadTime,
+    read_time: ReadTime,
 ) -> Option<Mismatch> {
     let all: BTreeMap<u32, &AcceptedWrite> =
         writes.iter().map(|&at| (at, &ledger.writes()[at as usize])).collect();
-    let seen_by_store =
-        all.iter().filter(|(at, _)| seen_writes.contains(**at as usize)).map(|(at, op)| (*at, *op)).collect();
-    let key_writes = KeyWrites { all, seen_by_store, allows_collected_tombstones: false };
+    let seen_by_store = all
+        .iter()
+        .filter(|(at, _)| seen_writes.contains(**at as usize))
+        .map(|(at, write)| (*at, *write))
+        .collect();
+    let key_writes =
+        KeyWrites { all_by_ledger_index: all, seen_by_store, allows_collected_tombstones: false };
     let readings: Vec<Reading<'_>> = store.get(key).collect();
-    let mismatch = key_writes.compare(&readings, moment)?;
-    let allows_collected_tombstones = KeyWrites { allows_collected_tombstones: true, ..key_writes };
-    allows_collected_tombstones.compare(&readings, moment).map(|_| mismatch)
+    let mismatch = key_writes.find_mismatch(&readings, read_time)?;
+    let lenient = KeyWrites { allows_collected_tombstones: true, ..key_writes };
+    lenient.find_mismatch(&readings, read_time).map(|_| mismatch)
 }
 
-/// All writes to one key (`all`), and those that a store has seen (`seen_by_store`).
+/// All writes to one key, and those that a store has seen.
 struct KeyWrites<'a> {
-    all: BTreeMap<u32, &'a AcceptedWrite>,
+    all_by_ledger_index: BTreeMap<u32, &'a AcceptedWrite>,
     seen_by_store: BTreeMap<u32, &'a AcceptedWrite>,
     /// Whether the comparison allows for writes that do not supersede an older value, because their writer
     /// had already purged the relevant tombstone or expired value.
@@ -69,50 +73,52 @@ struct KeyWrites<'a> {
 }
 
 impl<'a> KeyWrites<'a> {
-    fn compare(&self, readings: &[Reading<'_>], moment: ReadTime) -> Option<Mismatch> {
+    fn find_mismatch(&self, readings: &[Reading<'_>], read_time: ReadTime) -> Option<Mismatch> {
         let of = |kind: Kind| readings.iter().find(|reading| reading.kind() == kind);
-        self.register(of(Kind::Register), moment)
-            .or_else(|| self.multi_value(of(Kind::MultiValue)))
-            .or_else(|| self.set(of(Kind::Set)))
-            .or_else(|| self.counter(of(Kind::Counter)))
+        self.register_mismatch(of(Kind::Register), read_time)
+            .or_else(|| self.multi_value_mismatch(of(Kind::MultiValue)))
+            .or_else(|| self.set_mismatch(of(Kind::Set)))
+            .or_else(|| self.counter_mismatch(of(Kind::Counter)))
     }
 
     /// Returns `true` if the write `by` supersedes the write with index `at`.
     fn supersedes(&self, by: &AcceptedWrite, at: u32) -> bool {
         let is_silent = |(number, gone): (&u32, &&AcceptedWrite)| {
-            let not_yet = || gone.seen.contains(at as usize) && !self.seen_by_store.contains_key(number);
+            let not_yet =
+                || gone.causal_context.contains(at as usize) && !self.seen_by_store.contains_key(number);
             // The writer of `by` may have purged a value that had expired by its own clock. Other nodes may
             // not have expired that value yet, so `by` does not count as superseding it.
             by.collected_tombstones.contains(*number as usize)
-                && gone.place == by.place
-                && (not_yet() || (gone.effect != Effect::Deleted && *number == at))
+                && gone.entry_key == by.entry_key
+                && (not_yet() || (gone.effect != WriteEffect::Deleted && *number == at))
         };
-        by.seen.contains(at as usize) && !(self.allows_collected_tombstones && self.all.iter().any(is_silent))
+        by.causal_context.contains(at as usize)
+            && !(self.allows_collected_tombstones && self.all_by_ledger_index.iter().any(is_silent))
     }
 
     /// Returns the writes of the given kind that the store has seen and that no other seen write supersedes.
     fn live_writes(&self, kind: Kind) -> impl Iterator<Item = &'a AcceptedWrite> {
-        let same = |a: &AcceptedWrite, b: &AcceptedWrite| a.place == b.place;
-        let is_live = move |(at, op): &(&u32, &&'a AcceptedWrite)| {
-            op.place.kind() == kind
-                && !self.seen_by_store.values().any(|by| same(op, by) && self.supersedes(by, **at))
+        let same = |a: &AcceptedWrite, b: &AcceptedWrite| a.entry_key == b.entry_key;
+        let is_live = move |(at, write): &(&u32, &&'a AcceptedWrite)| {
+            write.entry_key.kind() == kind
+                && !self.seen_by_store.values().any(|by| same(write, by) && self.supersedes(by, **at))
         };
-        self.seen_by_store.iter().filter(is_live).map(|(_, op)| *op)
+        self.seen_by_store.iter().filter(is_live).map(|(_, write)| *write)
     }
 
-    fn register(&self, found: Option<&Reading<'_>>, moment: ReadTime) -> Option<Mismatch> {
-        let written = self.live_writes(Kind::Register).filter_map(|op| match &op.effect {
-            Effect::Wrote { value, stamp, ends } => Some((*stamp, &op.dot, value, *ends)),
+    fn register_mismatch(&self, found: Option<&Reading<'_>>, read_time: ReadTime) -> Option<Mismatch> {
+        let written = self.live_writes(Kind::Register).filter_map(|write| match &write.effect {
+            WriteEffect::Wrote { value, stamp, ends } => Some((*stamp, &write.dot, value, *ends)),
             _ => None,
         });
         let written: Vec<_> = written.collect();
         let is_close =
-            |at: Instant| at.since(moment.now).max(moment.now.since(at)) <= moment.expiry_tolerance;
+            |at: Instant| at.since(read_time.now).max(read_time.now.since(at)) <= read_time.expiry_tolerance;
         if written.iter().any(|(.., ends)| ends.is_some_and(is_close)) {
             return None;
         }
         // An expired value does not hide concurrent writes.
-        let lasting = written.iter().filter(|(.., ends)| ends.is_none_or(|at| at > moment.now));
+        let lasting = written.iter().filter(|(.., ends)| ends.is_none_or(|at| at > read_time.now));
         let latest = lasting.max_by_key(|(stamp, dot, ..)| (*stamp, *dot));
         let found = found.and_then(|reading| match reading {
             Reading::Register { value, author, .. } => Some((*value, *author)),
@@ -135,11 +141,11 @@ impl<'a> KeyWrites<'a> {
         }
     }
 
-    fn multi_value(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
+    fn multi_value_mismatch(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
         let mut expected: Vec<(&Value, &Writer)> = Vec::new();
-        for op in self.live_writes(Kind::MultiValue) {
-            if let Effect::Wrote { value, .. } = &op.effect {
-                expected.push((value, &op.dot.writer));
+        for write in self.live_writes(Kind::MultiValue) {
+            if let WriteEffect::Wrote { value, .. } = &write.effect {
+                expected.push((value, &write.dot.writer));
             }
         }
         let mut found = match found {
@@ -160,19 +166,19 @@ impl<'a> KeyWrites<'a> {
         Some(if lost { Mismatch::Lost(text) } else { Mismatch::Resurrected(text) })
     }
 
-    fn set(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
-        let added = self.live_writes(Kind::Set).filter(|op| op.effect == Effect::Added);
-        let expected: BTreeSet<Value> = added.filter_map(|op| op.place.element()).collect();
+    fn set_mismatch(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
+        let added = self.live_writes(Kind::Set).filter(|write| write.effect == WriteEffect::Added);
+        let expected: BTreeSet<Value> = added.filter_map(|write| write.entry_key.element()).collect();
         let found: BTreeSet<Value> = match found {
             Some(Reading::Set { elements }) => elements.iter().cloned().collect(),
             _ => BTreeSet::new(),
         };
         let lost = expected.difference(&found).next();
-        let undead = found.difference(&expected).next();
+        let resurrected = found.difference(&expected).next();
         lost.map(|element| {
             Mismatch::Lost(format!("is missing the element {element:?}, which was not removed"))
         })
-        .or(undead.map(|element| {
+        .or(resurrected.map(|element| {
             Mismatch::Resurrected(format!(
                 "contains the element {element:?}, which was removed or never added"
             ))
@@ -181,15 +187,16 @@ impl<'a> KeyWrites<'a> {
 
     /// Compares a counter with its expected value: the sum of the increments that the store has seen,
     /// excluding those removed by a delete that it has also seen.
-    fn counter(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
-        let seen_by_store = || self.seen_by_store.iter().filter(|(_, op)| op.place.kind() == Kind::Counter);
-        let is_deleted = |at: u32, op: &AcceptedWrite| {
-            let mut deletes =
-                seen_by_store().filter(|(_, by)| by.effect == Effect::Deleted && by.place == op.place);
+    fn counter_mismatch(&self, found: Option<&Reading<'_>>) -> Option<Mismatch> {
+        let seen_by_store =
+            || self.seen_by_store.iter().filter(|(_, write)| write.entry_key.kind() == Kind::Counter);
+        let is_deleted = |at: u32, write: &AcceptedWrite| {
+            let mut deletes = seen_by_store()
+                .filter(|(_, by)| by.effect == WriteEffect::Deleted && by.entry_key == write.entry_key);
             deletes.any(|(_, by)| self.supersedes(by, at))
         };
-        let counted = seen_by_store().filter_map(|(at, op)| match op.effect {
-            Effect::Counted(by) if !is_deleted(*at, op) => Some(i128::from(by)),
+        let counted = seen_by_store().filter_map(|(at, write)| match write.effect {
+            WriteEffect::Counted(by) if !is_deleted(*at, write) => Some(i128::from(by)),
             _ => None,
         });
         let expected = counted.reduce(|sum, by| sum + by);

@@ -1,7 +1,7 @@
 //! Tracks the faults of a run and the time of the last disturbance, from which the deadlines of liveness
 //! properties are counted.
 
-use super::bounds::{Bounds, suspicion_longest};
+use super::bounds::{Bounds, suspicion_timeout_max};
 use crate::latency::Latency;
 use crate::scenario::{Act, Condition, Network, Scenario, TimedCondition};
 use crate::sim::Sim;
@@ -17,27 +17,27 @@ const OBSERVED_RETENTION_MAX: Duration = Duration::from_secs(60);
 /// The active faults and the fault history of a run.
 #[derive(Debug)]
 pub(crate) struct FaultHistory {
-    since: Instant,
+    last_disturbed_at: Instant,
     tuning: Tuning,
     network: Network,
-    links_max: u32,
+    highest_link_limit: u32,
     /// Highest possible frame latency under any network conditions that the simulation has had so far.
     latency_max: Duration,
     /// Whether any fault has made clocks or frame delays unpredictable.
     is_timing_unpredictable: bool,
     /// Largest offset that any node's clock has had from the true time. A node whose clock jumps forward
     /// behaves as if that much time had passed.
-    skew: Duration,
+    clock_skew_max: Duration,
     /// Whether the only disturbances so far were crashes, leaves and restarts.
-    faultless: bool,
+    has_only_stops_and_restarts: bool,
     /// Whether the only disturbances so far were crashes, leaves, restarts, partitions and cut paths.
-    only_cuts: bool,
+    loses_frames_only_by_cuts: bool,
     paused_nodes: BTreeSet<u32>,
-    slow_nodes: BTreeMap<u32, Duration>,
+    input_delay_by_node: BTreeMap<u32, Duration>,
     delayed_links: BTreeMap<(u32, u32), Latency>,
     /// Whether the running nodes ever formed a connected graph, in which two nodes are adjacent if each lists
     /// the other as a member.
-    are_members_connected: Cell<bool>,
+    were_members_ever_connected: Cell<bool>,
 }
 
 impl FaultHistory {
@@ -45,25 +45,25 @@ impl FaultHistory {
         let Scenario { tuning, network, .. } = *scenario;
         let links_max = tuning.links_max;
         Self {
-            since: Instant::ZERO,
+            last_disturbed_at: Instant::ZERO,
             tuning,
             network,
-            links_max,
+            highest_link_limit: links_max,
             latency_max: network.latency.longest(),
             is_timing_unpredictable: network.bandwidth_bytes_per_s > 0,
-            skew: Duration::ZERO,
-            faultless: responds_in_time(&tuning, &network),
-            only_cuts: responds_in_time(&tuning, &network),
+            clock_skew_max: Duration::ZERO,
+            has_only_stops_and_restarts: are_probes_answered_in_time(&tuning, &network),
+            loses_frames_only_by_cuts: are_probes_answered_in_time(&tuning, &network),
             paused_nodes: BTreeSet::new(),
-            slow_nodes: BTreeMap::new(),
+            input_delay_by_node: BTreeMap::new(),
             delayed_links: BTreeMap::new(),
-            are_members_connected: Cell::new(false),
+            were_members_ever_connected: Cell::new(false),
         }
     }
 
     /// Returns the highest `links_max` setting of the run so far.
-    pub(crate) fn links_max(&self) -> u32 {
-        self.links_max
+    pub(crate) fn highest_link_limit(&self) -> u32 {
+        self.highest_link_limit
     }
 
     /// Returns the maximum difference between the expected expiry time of a value and its expiry time on any
@@ -71,7 +71,7 @@ impl FaultHistory {
     ///
     /// The remaining TTL is transmitted as a duration, so each hop extends it by the transit time. The
     /// difference is unbounded if clocks are inaccurate or frames can be queued.
-    pub(crate) fn expiry_error_max(&self, nodes: u32) -> Duration {
+    pub(crate) fn ttl_expiry_tolerance(&self, nodes: u32) -> Duration {
         if self.is_timing_unpredictable {
             Duration::from_micros(u64::MAX)
         } else {
@@ -81,8 +81,8 @@ impl FaultHistory {
 
     /// Returns how long a simulation continues after the cluster has converged, to catch late false
     /// positives. This is long enough to probe a member, suspect it and mark it as down.
-    pub(crate) fn observation_period(&self, nodes: u32) -> Duration {
-        self.tuning.probe_us * 2 + suspicion_longest(&self.tuning, nodes) + self.tuning.interval_us * 4
+    pub(crate) fn observation_time_after_settling(&self, nodes: u32) -> Duration {
+        self.tuning.probe_us * 2 + suspicion_timeout_max(&self.tuning, nodes) + self.tuning.interval_us * 4
     }
 
     /// Returns the maximum number of messages that an idle cluster may send during `span`.
@@ -96,36 +96,40 @@ impl FaultHistory {
 
     /// Returns how long a running member may be wrongly marked as down after the cluster has converged. This
     /// is zero unless the network still loses frames.
-    pub(crate) fn false_positive_duration(&self, nodes: u32) -> Duration {
-        if self.network.loss_ppm == 0 { Duration::ZERO } else { self.observation_period(nodes) * 2 }
+    pub(crate) fn allowed_false_positive_duration(&self, nodes: u32) -> Duration {
+        if self.network.loss_ppm == 0 {
+            Duration::ZERO
+        } else {
+            self.observation_time_after_settling(nodes) * 2
+        }
     }
 
     /// Returns `true` if, so far, a missing response can only mean that the peer is not running.
-    pub(crate) fn is_faultless(&self) -> bool {
-        self.faultless
+    pub(crate) fn has_only_stops_and_restarts(&self) -> bool {
+        self.has_only_stops_and_restarts
     }
 
     /// Returns `true` if, so far, frames were lost or delayed only by partitions and cut paths.
-    pub(crate) fn loses_only_by_cuts(&self) -> bool {
-        self.only_cuts
+    pub(crate) fn loses_frames_only_by_cuts(&self) -> bool {
+        self.loses_frames_only_by_cuts
     }
 
     /// Returns the time for which stopped members stay listed, or zero if that is too long for a simulation
     /// to wait for their removal.
-    pub(crate) fn forgets_within(&self) -> Duration {
+    pub(crate) fn member_removal_wait(&self) -> Duration {
         let forget = self.tuning.forget_us;
         if forget <= OBSERVED_RETENTION_MAX { forget } else { Duration::ZERO }
     }
 
     /// Returns how long members that are down or have left stay in the member list.
-    pub(crate) fn member_retention(&self) -> Duration {
+    pub(crate) fn inactive_member_retention(&self) -> Duration {
         self.tuning.forget_us
     }
 
     /// Records a scenario action and restarts the convergence deadlines. Every action counts as a
     /// disturbance, including one that ends a fault.
     pub(crate) fn on_act(&mut self, act: &Act, now: Instant) {
-        self.since = self.since.max(now);
+        self.last_disturbed_at = self.last_disturbed_at.max(now);
         self.is_timing_unpredictable |= matches!(
             act,
             Act::Pause { .. }
@@ -138,12 +142,12 @@ impl FaultHistory {
                 | Act::Distances { .. }
                 | Act::Move { .. }
         );
-        let is_plain = match act {
-            Act::Tune(tuning) => responds_in_time(tuning, &self.network),
-            _ => is_plain(act),
+        let is_benign = match act {
+            Act::Tune(tuning) => are_probes_answered_in_time(tuning, &self.network),
+            _ => cannot_cause_false_suspicion(act),
         };
-        self.faultless &= is_plain;
-        self.only_cuts &= is_plain
+        self.has_only_stops_and_restarts &= is_benign;
+        self.loses_frames_only_by_cuts &= is_benign
             || matches!(
                 act,
                 Act::Partition { .. } | Act::CutLink { .. } | Act::CutOneWay { .. } | Act::Flap { .. }
@@ -151,7 +155,7 @@ impl FaultHistory {
         match act {
             Act::Tune(tuning) => {
                 self.tuning = *tuning;
-                self.links_max = self.links_max.max(tuning.links_max);
+                self.highest_link_limit = self.highest_link_limit.max(tuning.links_max);
             }
             Act::Network(network) => {
                 self.network = *network;
@@ -159,7 +163,7 @@ impl FaultHistory {
                 self.is_timing_unpredictable |= network.bandwidth_bytes_per_s > 0;
             }
             Act::Clock { skew_us, .. } => {
-                self.skew = self.skew.max(Duration::from_micros(skew_us.unsigned_abs()));
+                self.clock_skew_max = self.clock_skew_max.max(Duration::from_micros(skew_us.unsigned_abs()));
             }
             Act::Pause { node } => {
                 self.paused_nodes.insert(*node);
@@ -168,10 +172,10 @@ impl FaultHistory {
                 self.paused_nodes.remove(node);
             }
             Act::Slow { node, delay_us } => {
-                self.slow_nodes.insert(*node, *delay_us);
+                self.input_delay_by_node.insert(*node, *delay_us);
             }
             Act::ReadLate { node, by } => {
-                self.slow_nodes.insert(*node, by.map_or(Duration::ZERO, |by| by.longest()));
+                self.input_delay_by_node.insert(*node, by.map_or(Duration::ZERO, |by| by.longest()));
             }
             Act::DelayLink { a, b, latency } => {
                 let link = (*a.min(b), *a.max(b));
@@ -181,23 +185,23 @@ impl FaultHistory {
                 };
             }
             Act::Flap { until_us, .. } | Act::Churn { until_us, .. } => {
-                self.since = self.since.max(Instant::ZERO + *until_us);
+                self.last_disturbed_at = self.last_disturbed_at.max(Instant::ZERO + *until_us);
             }
             _ => {}
         }
     }
 
     /// Records a scheduled condition at the start of the run.
-    pub(crate) fn expect_condition(&mut self, timed: &TimedCondition) {
-        self.wait_for(Instant::ZERO + timed.at_us);
-        self.faultless = false;
-        self.only_cuts &= matches!(timed.condition, Condition::OutboundOnly { .. });
+    pub(crate) fn record_scheduled_condition(&mut self, timed: &TimedCondition) {
+        self.mark_disturbed_until(Instant::ZERO + timed.at_us);
+        self.has_only_stops_and_restarts = false;
+        self.loses_frames_only_by_cuts &= matches!(timed.condition, Condition::OutboundOnly { .. });
         self.is_timing_unpredictable |= matches!(timed.condition, Condition::SharedCpu { .. });
     }
 
     /// Treats the cluster as disturbed until `at`, so that the convergence deadlines start no earlier.
-    pub(crate) fn wait_for(&mut self, at: Instant) {
-        self.since = self.since.max(at);
+    pub(crate) fn mark_disturbed_until(&mut self, at: Instant) {
+        self.last_disturbed_at = self.last_disturbed_at.max(at);
     }
 
     /// Returns the network conditions with the latency of the slowest link plus the delay of the slowest
@@ -205,13 +209,13 @@ impl FaultHistory {
     fn slowest_network(&self) -> Network {
         let links = self.delayed_links.values().map(|latency| latency.longest());
         let latency_max = links.chain([self.network.latency.longest()]).max().unwrap_or_default();
-        let slow_nodes = self.slow_nodes.values().copied().max().unwrap_or_default();
-        Network { latency: Latency::Fixed(latency_max + slow_nodes), ..self.network }
+        let input_delay_max = self.input_delay_by_node.values().copied().max().unwrap_or_default();
+        Network { latency: Latency::Fixed(latency_max + input_delay_max), ..self.network }
     }
 
     /// Records disturbances that have no action of their own, such as the crashes and restarts caused by
     /// churn.
-    pub(crate) fn on_record(&mut self, record: &TraceRecord) {
+    pub(crate) fn on_trace_record(&mut self, record: &TraceRecord) {
         if matches!(
             record.event,
             TraceEvent::Crashed
@@ -220,41 +224,44 @@ impl FaultHistory {
                 | TraceEvent::Healed
                 | TraceEvent::Node(Event::Stopped)
         ) {
-            self.since = self.since.max(record.at);
+            self.last_disturbed_at = self.last_disturbed_at.max(record.at);
         }
     }
 
     /// Returns the time of the last disturbance and the deadlines that count from it. Returns `None` while a
     /// fault is active, or if convergence is not guaranteed.
-    pub(crate) fn deadlines(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
+    pub(crate) fn convergence_deadlines(&self, sim: &Sim) -> Option<(Instant, Bounds)> {
         if sim.has_cuts() || !self.paused_nodes.is_empty() || !sim.conditions_allow_convergence() {
             return None;
         }
         // No deadline applies if the nodes have never met and cannot find each other. This happens if a seed
         // node stops before it has introduced the joining nodes to each other.
-        if !self.are_members_connected.get() {
-            self.are_members_connected.set(sim.are_members_connected());
-            if !self.are_members_connected.get() && sim.is_disconnected() {
+        if !self.were_members_ever_connected.get() {
+            self.were_members_ever_connected.set(sim.is_membership_graph_connected());
+            if !self.were_members_ever_connected.get() && sim.has_mutually_unknown_groups() {
                 return None;
             }
         }
-        let disturbed = self.since.since(Instant::ZERO);
+        let disturbed = self.last_disturbed_at.since(Instant::ZERO);
         // No deadline applies if nodes may have removed each other from their member lists, because only an
         // operator can reconnect them. This happens if a partition outlasts `forget_us`, or if a node
         // restarts after its peers have removed it and none of its seed nodes is running.
         let is_forgotten = |after: Duration| self.tuning.forget_us < after * 2;
-        if (is_forgotten(disturbed) && !self.faultless)
-            || (is_forgotten(disturbed + self.skew) && sim.is_disconnected())
+        if (is_forgotten(disturbed) && !self.has_only_stops_and_restarts)
+            || (is_forgotten(disturbed + self.clock_skew_max) && sim.has_mutually_unknown_groups())
         {
             return None;
         }
-        Some((self.since, Bounds::of(&self.tuning, &self.slowest_network(), sim.nodes(), disturbed)?))
+        Some((
+            self.last_disturbed_at,
+            Bounds::of(&self.tuning, &self.slowest_network(), sim.nodes(), disturbed)?,
+        ))
     }
 }
 
 /// Returns `true` if every running node responds well within the probe timeout, even if a link must be
 /// established first.
-fn responds_in_time(tuning: &Tuning, network: &Network) -> bool {
+fn are_probes_answered_in_time(tuning: &Tuning, network: &Network) -> bool {
     let limiter = tuning.limiter;
     network.loss_ppm == 0
         // If another frame overtakes a handshake, the link fails and both nodes wait before they redial. That
@@ -266,7 +273,7 @@ fn responds_in_time(tuning: &Tuning, network: &Network) -> bool {
 }
 
 /// Returns `true` if the action cannot make a running node appear to have failed.
-fn is_plain(act: &Act) -> bool {
+fn cannot_cause_false_suspicion(act: &Act) -> bool {
     match act {
         Act::Set { .. }
         | Act::SetFor { .. }

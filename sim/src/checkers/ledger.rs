@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What a write did to the register, counter or set element that it targeted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum WriteEffect {
     /// A value was written to a register.
     Wrote {
         value: Value,
@@ -42,16 +42,16 @@ pub(crate) struct Dot {
 /// An accepted write.
 #[derive(Debug, Clone)]
 pub(crate) struct AcceptedWrite {
-    pub(crate) node: u32,
-    pub(crate) at: Instant,
+    pub(crate) writer_node: u32,
+    pub(crate) accepted_at: Instant,
     pub(crate) dot: Dot,
     /// Identifies the store entry that the write changed. A counter or a set consists of several entries, so
     /// deleting one produces a separate write for each entry.
-    pub(crate) place: Place,
-    pub(crate) effect: Effect,
+    pub(crate) entry_key: Place,
+    pub(crate) effect: WriteEffect,
     /// The causal context: ledger indices of the writes to the same key that the writer had seen.
-    pub(crate) seen: BitSet,
-    /// Ledger indices of the tombstones and expired values in `seen` that the writer may already have purged.
+    pub(crate) causal_context: BitSet,
+    /// Ledger indices of the tombstones and expired values in the causal context that the writer may have purged.
     /// A purged entry is left out of the causal context that is sent to peers, so this write does not
     /// explicitly supersede it. The same holds for a later write whose writer knew of the entry only through
     /// this write.
@@ -64,18 +64,18 @@ struct NodeWrites {
     /// The writes that the node's store currently reports as seen.
     seen_writes: BitSet,
     /// The writes that the node must still have: all that it has seen since it last lost its data.
-    required_writes: BitSet,
-    missing: Vec<u32>,
-    version: Version,
+    writes_to_retain: BitSet,
+    unseen_write_indices: Vec<u32>,
+    store_version: Version,
     generation: Generation,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct WriteLedger {
     writes: Vec<AcceptedWrite>,
-    by_key: BTreeMap<Key, Vec<u32>>,
-    last: BTreeMap<Writer, u32>,
-    node_writes: Vec<NodeWrites>,
+    write_indices_by_key: BTreeMap<Key, Vec<u32>>,
+    last_sequence_by_writer: BTreeMap<Writer, u32>,
+    seen_writes_by_node: Vec<NodeWrites>,
     /// Keys that have ever had a value with a TTL.
     keys_with_ttl: BTreeSet<Key>,
     /// Keys whose values the ledger cannot predict, because it does not record the commits of rollouts.
@@ -87,12 +87,12 @@ pub(crate) struct Ledger {
 pub(crate) struct PendingWrite {
     node: u32,
     key: Key,
-    last: u32,
+    sequence_before_write: u32,
 }
 
-impl Ledger {
+impl WriteLedger {
     pub(crate) fn new(nodes: u32) -> Self {
-        Self { node_writes: vec![NodeWrites::default(); nodes as usize], ..Self::default() }
+        Self { seen_writes_by_node: vec![NodeWrites::default(); nodes as usize], ..Self::default() }
     }
 
     pub(crate) fn writes(&self) -> &[AcceptedWrite] {
@@ -100,62 +100,77 @@ impl Ledger {
     }
 
     /// Returns each key with the indices of its writes, in the order in which they were accepted.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = (&Key, &[u32])> {
-        let modelled = self.by_key.iter().filter(|(key, _)| !self.rollout_keys.contains(key));
+    pub(crate) fn write_indices_by_modelled_key(&self) -> impl Iterator<Item = (&Key, &[u32])> {
+        let modelled = self.write_indices_by_key.iter().filter(|(key, _)| !self.rollout_keys.contains(key));
         modelled.map(|(key, writes)| (key, writes.as_slice()))
     }
 
-    /// Omits the key of a rollout from `keys`.
+    /// Omits the key of a rollout from `write_indices_by_modelled_key`.
     pub(crate) fn exclude_from_model(&mut self, key: &Key) {
         self.rollout_keys.insert(key.clone());
     }
 
     /// Returns the writes that a node's store reports as seen.
     pub(crate) fn seen_writes(&self, node: u32) -> &BitSet {
-        &self.node_writes[node as usize].seen_writes
+        &self.seen_writes_by_node[node as usize].seen_writes
     }
 
     /// Returns all writes that a node has seen since it last lost its data.
-    pub(crate) fn required_writes(&self, node: u32) -> &BitSet {
-        &self.node_writes[node as usize].required_writes
+    pub(crate) fn writes_to_retain(&self, node: u32) -> &BitSet {
+        &self.seen_writes_by_node[node as usize].writes_to_retain
     }
 
     /// Returns `true` if the key has ever had a value with a TTL.
-    pub(crate) fn expires(&self, key: &Key) -> bool {
+    pub(crate) fn has_had_ttl(&self, key: &Key) -> bool {
         self.keys_with_ttl.contains(key) || key.as_str().starts_with("rumormill:rollout:report:")
     }
 
     /// Returns `true` if any write had a TTL.
-    pub(crate) fn any_expires(&self) -> bool {
+    pub(crate) fn has_keys_with_ttl(&self) -> bool {
         !self.keys_with_ttl.is_empty()
     }
 
-    /// Captures the sequence number of the writing node before an action is applied, so that `after_write` can
-    /// identify the new writes. Returns `None` unless the action is a write on a running node.
-    pub(crate) fn before_write(&self, act: &Act, sim: &Sim) -> Option<PendingWrite> {
+    /// Captures the sequence number of the writing node before an action is applied, so that
+    /// `record_accepted_writes` can identify the new writes.
+    ///
+    /// Returns `None` unless the action is a write on a running node.
+    pub(crate) fn capture_pending_write(&self, act: &Act, sim: &Sim) -> Option<PendingWrite> {
         let (node, key) = act.write_target()?;
         let store = sim.node(node).engine?.state();
         let key = Key::new(key).ok()?;
-        Some(PendingWrite { node, last: store.sequence(), key })
+        Some(PendingWrite { node, sequence_before_write: store.sequence(), key })
     }
 
     /// Records the writes that an accepted action produced. Returns an error if a sequence number is invalid.
-    pub(crate) fn after_write(&mut self, before: PendingWrite, act: &Act, sim: &Sim) -> Result<(), String> {
-        let PendingWrite { node, key, last } = before;
+    pub(crate) fn record_accepted_writes(
+        &mut self,
+        before: PendingWrite,
+        act: &Act,
+        sim: &Sim,
+    ) -> Result<(), String> {
+        let PendingWrite { node, key, sequence_before_write: last } = before;
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
         // This range can be empty, because removing an absent element or deleting an absent key produces no
         // write.
         for sequence in last + 1..=store.sequence() {
             let dot = Dot { writer: store.writer().clone(), sequence };
-            self.number(&dot)?;
-            let Some(place) = store.place(&dot.writer, sequence).cloned() else {
+            self.advance_writer_sequence(&dot)?;
+            let Some(entry_key) = store.place(&dot.writer, sequence).cloned() else {
                 return Err(format!("write {sequence} of {} has no entry in the store", dot.writer.node));
             };
             let (seen, collected_tombstones) = Default::default();
             let Some(effect) = effect_of(act, store, &key, sim.now()) else { continue };
             self.record_write(
-                AcceptedWrite { node, at: sim.now(), dot, place, effect, seen, collected_tombstones },
+                AcceptedWrite {
+                    writer_node: node,
+                    accepted_at: sim.now(),
+                    dot,
+                    entry_key,
+                    effect,
+                    causal_context: seen,
+                    collected_tombstones,
+                },
                 &key,
                 store,
             );
@@ -168,44 +183,44 @@ impl Ledger {
     pub(crate) fn update_seen_writes(&mut self, node: u32, sim: &Sim) -> Result<(), String> {
         let Some(engine) = sim.node(node).engine else { return Ok(()) };
         let store = engine.state();
-        let holder = &mut self.node_writes[node as usize];
+        let node_writes = &mut self.seen_writes_by_node[node as usize];
         let version = store.version();
-        if store.writer().generation != holder.generation {
+        if store.writer().generation != node_writes.generation {
             // A node that restarted with its data must still have all writes that it had before. `data_since`
             // detects whether it lost its data in any restart since the previous check, as there may have
             // been several.
-            let has_kept = sim.node(node).data_since <= holder.generation;
-            let mut required_writes =
-                if has_kept { core::mem::take(&mut holder.required_writes) } else { BitSet::default() };
+            let has_kept = sim.node(node).data_since <= node_writes.generation;
+            let mut writes_to_retain =
+                if has_kept { core::mem::take(&mut node_writes.writes_to_retain) } else { BitSet::default() };
             if let Some(promised) = sim.node(node).promised {
                 // After a power failure, only committed writes must survive.
-                let on_disk = |AcceptedWrite { dot, place, .. }: &AcceptedWrite| {
-                    promised.has_seen(&dot.writer, dot.sequence, place)
+                let on_disk = |AcceptedWrite { dot, entry_key, .. }: &AcceptedWrite| {
+                    promised.has_seen(&dot.writer, dot.sequence, entry_key)
                 };
-                required_writes = (0..self.writes.len()).filter(|at| on_disk(&self.writes[*at])).collect();
+                writes_to_retain = (0..self.writes.len()).filter(|at| on_disk(&self.writes[*at])).collect();
             }
-            *holder = NodeWrites {
+            *node_writes = NodeWrites {
                 generation: store.writer().generation,
-                required_writes,
+                writes_to_retain,
                 ..NodeWrites::default()
             };
-            holder.missing = (0..self.writes.len() as u32).collect();
-        } else if version == holder.version {
+            node_writes.unseen_write_indices = (0..self.writes.len() as u32).collect();
+        } else if version == node_writes.store_version {
             return Ok(());
-        } else if version.writes < holder.version.writes {
+        } else if version.writes < node_writes.store_version.writes {
             let node = sim.node(node).id;
-            let before = holder.version.writes;
+            let before = node_writes.store_version.writes;
             let now = version.writes;
             return Err(format!("the contiguous writes seen by {node} dropped from {before} to {now}"));
         }
-        holder.version = version;
-        let NodeWrites { seen_writes, required_writes, missing, .. } = holder;
-        missing.retain(|&at| {
-            let AcceptedWrite { dot: Dot { writer, sequence }, place, .. } = &self.writes[at as usize];
-            let seen = store.has_seen(writer, *sequence, place);
+        node_writes.store_version = version;
+        let NodeWrites { seen_writes, writes_to_retain, unseen_write_indices, .. } = node_writes;
+        unseen_write_indices.retain(|&at| {
+            let AcceptedWrite { dot: Dot { writer, sequence }, entry_key, .. } = &self.writes[at as usize];
+            let seen = store.has_seen(writer, *sequence, entry_key);
             if seen {
                 seen_writes.insert(at as usize);
-                required_writes.insert(at as usize);
+                writes_to_retain.insert(at as usize);
             }
             !seen
         });
@@ -213,28 +228,28 @@ impl Ledger {
     }
 
     /// Describes a write for use in a violation message.
-    pub(crate) fn describe(&self, at: usize, sim: &Sim) -> String {
-        let Some(op) = self.writes.get(at) else { return "a write".into() };
-        let key = self.by_key.iter().find(|(_, writes)| writes.contains(&(at as u32)));
+    pub(crate) fn describe_write(&self, at: usize, sim: &Sim) -> String {
+        let Some(write) = self.writes.get(at) else { return "a write".into() };
+        let key = self.write_indices_by_key.iter().find(|(_, writes)| writes.contains(&(at as u32)));
         let key = key.map_or("?", |(key, _)| key.as_str());
-        let element = op.place.element().map(|element| format!(" of {element:?}")).unwrap_or_default();
-        let effect = match &op.effect {
-            Effect::Wrote { value, .. } => format!("write of {value:?} to"),
-            Effect::Deleted => format!("delete{element} in"),
-            Effect::Added => format!("add{element} to"),
-            Effect::Counted(by) => format!("increment by {by} of"),
+        let element = write.entry_key.element().map(|element| format!(" of {element:?}")).unwrap_or_default();
+        let effect = match &write.effect {
+            WriteEffect::Wrote { value, .. } => format!("write of {value:?} to"),
+            WriteEffect::Deleted => format!("delete{element} in"),
+            WriteEffect::Added => format!("add{element} to"),
+            WriteEffect::Counted(by) => format!("increment by {by} of"),
         };
-        let node = sim.node(op.node).id;
-        let at = op.at.since(Instant::ZERO);
+        let node = sim.node(write.writer_node).id;
+        let at = write.accepted_at.since(Instant::ZERO);
         format!(
             "the {effect} the {} '{key}' on {node} at {at} (sequence number {})",
-            op.place.kind(),
-            op.dot.sequence
+            write.entry_key.kind(),
+            write.dot.sequence
         )
     }
 
-    fn number(&mut self, dot: &Dot) -> Result<(), String> {
-        let last = self.last.entry(dot.writer.clone()).or_default();
+    fn advance_writer_sequence(&mut self, dot: &Dot) -> Result<(), String> {
+        let last = self.last_sequence_by_writer.entry(dot.writer.clone()).or_default();
         if dot.sequence <= *last {
             return Err(format!("{} used sequence number {} after {last}", dot.writer.node, dot.sequence));
         }
@@ -242,56 +257,60 @@ impl Ledger {
         Ok(())
     }
 
-    fn record_write(&mut self, mut op: AcceptedWrite, key: &Key, store: &Store) {
+    fn record_write(&mut self, mut write: AcceptedWrite, key: &Key, store: &Store) {
         let at = self.writes.len();
-        let writes = self.by_key.entry(key.clone()).or_default();
-        let seen_writes = &self.node_writes[op.node as usize].seen_writes;
+        let writes = self.write_indices_by_key.entry(key.clone()).or_default();
+        let seen_writes = &self.seen_writes_by_node[write.writer_node as usize].seen_writes;
         for &other in writes.iter().filter(|&&other| seen_writes.contains(other as usize)) {
-            op.seen.insert(other as usize);
+            write.causal_context.insert(other as usize);
             let other = &self.writes[other as usize];
             // A store entry tracks the highest sequence number seen per writer. A new write therefore also
             // inherits the causal context of the earlier writes to its entry. Counters are the exception: a
             // delete removes only the totals that the deleting node had.
-            if op.place.kind() != Kind::Counter && other.place == op.place {
-                op.seen.extend(&other.seen);
-                op.collected_tombstones.extend(&other.collected_tombstones);
+            if write.entry_key.kind() != Kind::Counter && other.entry_key == write.entry_key {
+                write.causal_context.insert_all(&other.causal_context);
+                write.collected_tombstones.insert_all(&other.collected_tombstones);
             }
         }
-        op.collected_tombstones.remove_all(seen_writes);
-        for &other in writes.iter().filter(|&&other| op.seen.contains(other as usize)) {
+        write.collected_tombstones.remove_all(seen_writes);
+        for &other in writes.iter().filter(|&&other| write.causal_context.contains(other as usize)) {
             let AcceptedWrite { dot, effect, .. } = &self.writes[other as usize];
-            let goes = matches!(effect, Effect::Deleted | Effect::Wrote { ends: Some(_), .. });
-            if goes && store.purged(&dot.writer) >= dot.sequence {
-                op.collected_tombstones.insert(other as usize);
+            let is_collectable =
+                matches!(effect, WriteEffect::Deleted | WriteEffect::Wrote { ends: Some(_), .. });
+            if is_collectable && store.purged(&dot.writer) >= dot.sequence {
+                write.collected_tombstones.insert(other as usize);
             }
         }
         writes.push(at as u32);
-        if matches!(op.effect, Effect::Wrote { ends: Some(_), .. }) {
+        if matches!(write.effect, WriteEffect::Wrote { ends: Some(_), .. }) {
             self.keys_with_ttl.insert(key.clone());
         }
-        self.writes.push(op);
-        for holder in &mut self.node_writes {
-            holder.missing.push(at as u32);
+        self.writes.push(write);
+        for node_writes in &mut self.seen_writes_by_node {
+            node_writes.unseen_write_indices.push(at as u32);
         }
     }
 }
 
 /// Returns the effect of an accepted write action.
-fn effect_of(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<Effect> {
-    let wrote = |value, stamp, ends| Some(Effect::Wrote { value: Value::json(value).ok()?, stamp, ends });
+fn effect_of(act: &Act, store: &Store, key: &Key, now: Instant) -> Option<WriteEffect> {
+    let wrote =
+        |value, stamp, ends| Some(WriteEffect::Wrote { value: Value::json(value).ok()?, stamp, ends });
     match act {
-        Act::Set { value, .. } => wrote(value, stamp(store, key), None),
-        Act::SetFor { value, ttl_us, .. } => wrote(value, stamp(store, key), Some(now + *ttl_us)),
+        Act::Set { value, .. } => wrote(value, register_timestamp(store, key), None),
+        Act::SetFor { value, ttl_us, .. } => {
+            wrote(value, register_timestamp(store, key), Some(now + *ttl_us))
+        }
         Act::Put { value, .. } => wrote(value, None, None),
-        Act::Increment { by, .. } => Some(Effect::Counted(*by)),
-        Act::Add { .. } => Some(Effect::Added),
-        _ => Some(Effect::Deleted),
+        Act::Increment { by, .. } => Some(WriteEffect::Counted(*by)),
+        Act::Add { .. } => Some(WriteEffect::Added),
+        _ => Some(WriteEffect::Deleted),
     }
 }
 
 /// Returns the timestamp of a register that was just written locally. The new value is readable unless it
 /// expired immediately.
-fn stamp(store: &Store, key: &Key) -> Option<Hlc> {
+fn register_timestamp(store: &Store, key: &Key) -> Option<Hlc> {
     store.get(key).find_map(|reading| match reading {
         Reading::Register { stamp, .. } => Some(stamp),
         _ => None,

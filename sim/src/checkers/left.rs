@@ -1,21 +1,21 @@
 //! Checks that a member that left gracefully is marked as left, not as down, by every node that still lists
 //! it. Applies only if no fault could have prevented delivery of the leave message.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{NodeId, Status};
 use std::collections::BTreeSet;
 
 /// The nodes that have left and have not restarted.
 #[derive(Default)]
-pub(super) struct Left(BTreeSet<NodeId>);
+pub(super) struct GracefulLeaveChecker(BTreeSet<NodeId>);
 
-impl Checker for Left {
+impl Checker for GracefulLeaveChecker {
     fn property(&self) -> Property {
         Property::Left
     }
 
-    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
         let Some(node) = &record.node else { return Ok(()) };
         match &record.event {
             TraceEvent::Node(Event::Stopped) => {
@@ -29,11 +29,13 @@ impl Checker for Left {
         Ok(())
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        if !view.fault_history.is_faultless() || !view.is_due(|bounds| bounds.members) {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        if !context.fault_history.has_only_stops_and_restarts()
+            || !context.has_deadline_passed(|bounds| bounds.members)
+        {
             return Ok(());
         }
-        for node in view.sim.iter() {
+        for node in context.sim.iter() {
             let Some(engine) = node.engine else { continue };
             for gone in &self.0 {
                 let held = engine.members().status(gone);

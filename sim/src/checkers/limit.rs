@@ -1,7 +1,7 @@
 //! Checks that no node exceeds its rate limit. Messages are counted from the trace, independently of the rate
 //! limiter's implementation.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use crate::scenario::{Act, Condition, ExtendedScenario};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::{Cause, Duration, Instant, LimiterConfig, MessageKind, NodeId};
@@ -25,18 +25,18 @@ fn is_rate_limited(kind: MessageKind, cause: Cause) -> bool {
 
 /// The rate-limited messages that one node has sent, as counted from the trace.
 #[derive(Debug, Clone, Copy, Default)]
-struct Sent {
+struct RateLimitUsage {
     /// How much of its rate limit the node has used. For a token bucket, this is the tokens in use after the
     /// last send, in millionths of a token. For a fixed window, it is the number of messages in the current
     /// window.
     used_allowance: u64,
-    last: Instant,
-    window: u64,
-    total: u64,
+    last_sent_at: Instant,
+    window_index: u64,
+    total_messages: u64,
     /// The number of messages to outbound-only peers that have not been counted yet.
-    shared: usize,
+    uncounted_outbound_only_messages: usize,
     /// Whether the node is leaving the cluster. A leaving node is exempt from the rate limit.
-    leaving: bool,
+    is_node_leaving: bool,
 }
 
 /// Checks the messages of every node against one rate limit.
@@ -44,18 +44,18 @@ struct Sent {
 pub struct Limit {
     limiter: LimiterConfig,
     /// For each node, the time at which its first rate-limit window began.
-    since: BTreeMap<NodeId, Instant>,
-    sent: BTreeMap<NodeId, Sent>,
-    most_in_window: u64,
-    paused: BTreeSet<NodeId>,
+    limiter_started_at: BTreeMap<NodeId, Instant>,
+    usage_by_node: BTreeMap<NodeId, RateLimitUsage>,
+    peak_messages_per_window: u64,
+    paused_nodes: BTreeSet<NodeId>,
     /// The processing delay of each slow node. When a delay changes, inputs that are already queued keep the
-    /// old delay, and `late_until` is the time by which all of those have been handled.
-    slow: BTreeMap<NodeId, Duration>,
-    late_until: Instant,
+    /// old delay, and `inputs_delayed_until` is the time by which all of those have been handled.
+    input_delay_by_node: BTreeMap<NodeId, Duration>,
+    inputs_delayed_until: Instant,
     /// Whether any node's clock has been given an offset or a drift.
-    clocks_differ: bool,
+    has_clock_skew: bool,
     /// The outbound-only nodes. One token pays for a message to each of them.
-    outbound_only: BTreeSet<NodeId>,
+    outbound_only_nodes: BTreeSet<NodeId>,
 }
 
 impl Limit {
@@ -63,26 +63,26 @@ impl Limit {
     pub fn new(limiter: LimiterConfig) -> Self {
         Self {
             limiter,
-            since: BTreeMap::new(),
-            sent: BTreeMap::new(),
-            most_in_window: 0,
-            paused: BTreeSet::new(),
-            slow: BTreeMap::new(),
-            late_until: Instant::ZERO,
-            clocks_differ: false,
-            outbound_only: BTreeSet::new(),
+            limiter_started_at: BTreeMap::new(),
+            usage_by_node: BTreeMap::new(),
+            peak_messages_per_window: 0,
+            paused_nodes: BTreeSet::new(),
+            input_delay_by_node: BTreeMap::new(),
+            inputs_delayed_until: Instant::ZERO,
+            has_clock_skew: false,
+            outbound_only_nodes: BTreeSet::new(),
         }
     }
 
-    pub(super) fn for_scenario(scenario: &ExtendedScenario) -> Self {
+    pub(super) fn rate_limit_checker_for(scenario: &ExtendedScenario) -> Self {
         let mut limit = Self::new(scenario.base.tuning.limiter);
         for timed in &scenario.conditions {
             match timed.condition {
                 Condition::OutboundOnly { node } => {
-                    limit.outbound_only.insert(scenario.base.node_id(node));
+                    limit.outbound_only_nodes.insert(scenario.base.node_id(node));
                 }
                 // The delay of a settings change on a shared processor has no bound.
-                Condition::SharedCpu { .. } => limit.late_until = Instant::from_micros(u64::MAX),
+                Condition::SharedCpu { .. } => limit.inputs_delayed_until = Instant::from_micros(u64::MAX),
                 _ => {}
             }
         }
@@ -91,8 +91,8 @@ impl Limit {
 
     /// Returns the number of tokens that a node can have taken before the messages that they pay for: one for rumors
     /// and one for repairs, and one for the messages that this checker has not counted yet.
-    fn prepaid_max(&self) -> u64 {
-        if self.outbound_only.is_empty() { 0 } else { 3 }
+    fn prepaid_tokens_max(&self) -> u64 {
+        if self.outbound_only_nodes.is_empty() { 0 } else { 3 }
     }
 
     /// Switches to another rate limit at `now`. If the limit differs from the current one, every node starts
@@ -100,9 +100,13 @@ impl Limit {
     pub fn change(&mut self, limiter: LimiterConfig, now: Instant) {
         if limiter != self.limiter {
             self.limiter = limiter;
-            for (node, sent) in &mut self.sent {
-                *sent = Sent { total: sent.total, leaving: sent.leaving, ..Sent::default() };
-                self.since.insert(node.clone(), now);
+            for (node, sent) in &mut self.usage_by_node {
+                *sent = RateLimitUsage {
+                    total_messages: sent.total_messages,
+                    is_node_leaving: sent.is_node_leaving,
+                    ..RateLimitUsage::default()
+                };
+                self.limiter_started_at.insert(node.clone(), now);
             }
         }
     }
@@ -111,8 +115,8 @@ impl Limit {
     /// otherwise.
     pub fn most(&self) -> u64 {
         match self.limiter {
-            LimiterConfig::Window { .. } => self.most_in_window,
-            _ => self.sent.values().map(|sent| sent.total).max().unwrap_or(0),
+            LimiterConfig::Window { .. } => self.peak_messages_per_window,
+            _ => self.usage_by_node.values().map(|sent| sent.total_messages).max().unwrap_or(0),
         }
     }
 
@@ -121,38 +125,39 @@ impl Limit {
         match (&record.node, &record.event) {
             (_, TraceEvent::Skipped(count)) => Err(format!("the trace has a gap of {count} records")),
             (Some(node), TraceEvent::Started { .. } | TraceEvent::Recovered { .. }) => {
-                let sent = self.sent.entry(node.clone()).or_default();
-                *sent = Sent { total: sent.total, ..Sent::default() };
-                self.since.insert(node.clone(), record.at);
+                let sent = self.usage_by_node.entry(node.clone()).or_default();
+                *sent = RateLimitUsage { total_messages: sent.total_messages, ..RateLimitUsage::default() };
+                self.limiter_started_at.insert(node.clone(), record.at);
                 Ok(())
             }
             (Some(node), TraceEvent::Node(Event::Member { id, status, .. })) if id == node => {
-                self.sent.entry(node.clone()).or_default().leaving = !status.is_active();
+                self.usage_by_node.entry(node.clone()).or_default().is_node_leaving = !status.is_active();
                 Ok(())
             }
             (Some(node), TraceEvent::Node(Event::Sent { to, kind, cause, .. }))
                 if is_rate_limited(*kind, *cause) =>
             {
-                if to.as_ref().is_some_and(|to| self.outbound_only.contains(to)) {
-                    let sent = self.sent.entry(node.clone()).or_default();
-                    sent.shared = (sent.shared + 1) % self.outbound_only.len();
-                    if sent.shared > 0 {
+                if to.as_ref().is_some_and(|to| self.outbound_only_nodes.contains(to)) {
+                    let sent = self.usage_by_node.entry(node.clone()).or_default();
+                    sent.uncounted_outbound_only_messages =
+                        (sent.uncounted_outbound_only_messages + 1) % self.outbound_only_nodes.len();
+                    if sent.uncounted_outbound_only_messages > 0 {
                         return Ok(());
                     }
                 }
-                self.on_sent(node, record.at)
+                self.charge_sent_message(node, record.at)
             }
             (Some(node), TraceEvent::Paused) => {
-                self.paused.insert(node.clone());
+                self.paused_nodes.insert(node.clone());
                 Ok(())
             }
             (Some(node), TraceEvent::Resumed | TraceEvent::Crashed) => {
-                self.paused.remove(node);
+                self.paused_nodes.remove(node);
                 Ok(())
             }
             (Some(node), TraceEvent::Slowed { delay_us }) => {
-                let before = self.slow.insert(node.clone(), *delay_us).unwrap_or_default();
-                self.late_until = self.late_until.max(record.at + before);
+                let before = self.input_delay_by_node.insert(node.clone(), *delay_us).unwrap_or_default();
+                self.inputs_delayed_until = self.inputs_delayed_until.max(record.at + before);
                 Ok(())
             }
             _ => Ok(()),
@@ -161,25 +166,25 @@ impl Limit {
 
     /// Returns `true` if some node is paused or slow, and would therefore apply a settings change later than
     /// `now`.
-    fn has_delayed_node(&self, now: Instant) -> bool {
-        let is_slow = self.slow.values().any(|delay| *delay > Duration::ZERO);
-        !self.paused.is_empty() || is_slow || now < self.late_until
+    fn has_paused_or_slow_node(&self, now: Instant) -> bool {
+        let is_slow = self.input_delay_by_node.values().any(|delay| *delay > Duration::ZERO);
+        !self.paused_nodes.is_empty() || is_slow || now < self.inputs_delayed_until
     }
 
-    fn on_sent(&mut self, node: &NodeId, at: Instant) -> Result<(), String> {
-        let prepaid = self.prepaid_max();
-        let since = self.since.get(node).copied().unwrap_or(Instant::ZERO);
-        let sent = self.sent.entry(node.clone()).or_default();
-        if sent.leaving {
+    fn charge_sent_message(&mut self, node: &NodeId, at: Instant) -> Result<(), String> {
+        let prepaid = self.prepaid_tokens_max();
+        let since = self.limiter_started_at.get(node).copied().unwrap_or(Instant::ZERO);
+        let sent = self.usage_by_node.entry(node.clone()).or_default();
+        if sent.is_node_leaving {
             return Ok(());
         }
-        sent.total += 1;
+        sent.total_messages += 1;
         match self.limiter {
             LimiterConfig::Unlimited => Ok(()),
             LimiterConfig::Bucket { capacity, refill_per_s, .. } => {
-                let flowed = at.since(sent.last).as_micros().saturating_mul(refill_per_s.into());
+                let flowed = at.since(sent.last_sent_at).as_micros().saturating_mul(refill_per_s.into());
                 sent.used_allowance = sent.used_allowance.saturating_sub(flowed) + 1_000_000;
-                sent.last = at;
+                sent.last_sent_at = at;
                 let over = sent.used_allowance > (u64::from(capacity) + prepaid) * 1_000_000;
                 let used_allowance = sent.used_allowance.div_ceil(1_000_000);
                 if over {
@@ -190,12 +195,12 @@ impl Limit {
             }
             LimiterConfig::Window { tokens, period_us, .. } => {
                 let window = at.since(since).as_micros() / period_us.as_micros().max(1);
-                if window != sent.window {
-                    sent.window = window;
+                if window != sent.window_index {
+                    sent.window_index = window;
                     sent.used_allowance = 0;
                 }
                 sent.used_allowance += 1;
-                self.most_in_window = self.most_in_window.max(sent.used_allowance);
+                self.peak_messages_per_window = self.peak_messages_per_window.max(sent.used_allowance);
                 let over = sent.used_allowance > u64::from(tokens) + prepaid;
                 let used_allowance = sent.used_allowance;
                 if over {
@@ -213,21 +218,21 @@ impl Checker for Limit {
         Property::Limit
     }
 
-    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
         self.count(record)
     }
 
-    fn on_act(&mut self, act: &Act, view: &View<'_>) {
-        let now = view.sim.now();
+    fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {
+        let now = context.sim.now();
         match act {
-            Act::Tune(_) if self.has_delayed_node(now) || self.clocks_differ => {
+            Act::Tune(_) if self.has_paused_or_slow_node(now) || self.has_clock_skew => {
                 self.change(LimiterConfig::Unlimited, now)
             }
             Act::Tune(tuning) => self.change(tuning.limiter, now),
             // Stop checking the limit. Each rate limiter runs on its node's clock, so once a clock is wrong,
             // the available tokens cannot be computed from simulated time.
             Act::Clock { .. } | Act::Drift { .. } => {
-                self.clocks_differ = true;
+                self.has_clock_skew = true;
                 self.change(LimiterConfig::Unlimited, now);
             }
             _ => {}

@@ -2,27 +2,27 @@
 //! If the network still loses frames, a false positive can occur at any time, but it must be corrected within
 //! a bounded time.
 
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use rumormill_core::Instant;
 use std::collections::BTreeMap;
 
 /// For each pair of node indices (observer, member), the time since which the observer has wrongly considered
 /// the running member inactive.
 #[derive(Default)]
-pub(super) struct Live(BTreeMap<(u32, u32), Instant>);
+pub(super) struct LiveMemberChecker(BTreeMap<(u32, u32), Instant>);
 
-impl Checker for Live {
+impl Checker for LiveMemberChecker {
     fn property(&self) -> Property {
         Property::Live
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        if !view.is_due(|bounds| bounds.members) {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        if !context.has_deadline_passed(|bounds| bounds.members) {
             self.0.clear();
             return Ok(());
         }
-        let now = view.sim.now();
-        let up = || view.sim.iter().filter(|node| node.up);
+        let now = context.sim.now();
+        let up = || context.sim.iter().filter(|node| node.up);
         for node in up() {
             for other in up() {
                 let pair = (node.index, other.index);
@@ -32,7 +32,9 @@ impl Checker for Live {
                     continue;
                 }
                 let since = *self.0.entry(pair).or_insert(now);
-                if now.since(since) >= view.fault_history.false_positive_duration(view.sim.nodes()) {
+                if now.since(since)
+                    >= context.fault_history.allowed_false_positive_duration(context.sim.nodes())
+                {
                     let held = held.map_or("does not list it".into(), |held| format!("lists it as {held}"));
                     return Err(format!("{} is running, but {} {held}", other.id, node.id));
                 }

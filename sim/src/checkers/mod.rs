@@ -39,7 +39,7 @@ use crate::scenario::Act;
 use crate::sim::Sim;
 use expected::Mismatch;
 use fault_history::FaultHistory;
-use ledger::Ledger;
+use ledger::WriteLedger;
 use rumormill_core::Duration;
 use rumormill_core::event::TraceRecord;
 use rumormill_core::store::Key;
@@ -168,29 +168,30 @@ impl fmt::Display for Violation {
 }
 
 /// The state that a checker can inspect.
-struct View<'a> {
+struct CheckContext<'a> {
     sim: &'a Sim,
-    ledger: &'a Ledger,
+    ledger: &'a WriteLedger,
     fault_history: &'a FaultHistory,
     /// Stored values that differ from the expected ones, each with the index of its node and its key.
-    mismatches: &'a [(u32, Key, Mismatch)],
+    model_mismatches: &'a [(u32, Key, Mismatch)],
     /// Whether checkers treat all convergence deadlines as passed. This is used to test whether the cluster
     /// has converged ahead of those deadlines.
-    due: bool,
+    assumes_deadlines_passed: bool,
 }
 
-impl View<'_> {
+impl CheckContext<'_> {
     /// Returns an error that describes the first mismatch selected by `wanted`, if there is one.
-    fn mismatch(&self, wanted: impl Fn(&Mismatch) -> Option<&String>) -> Result<(), String> {
-        let mut found = self.mismatches.iter();
+    fn fail_on_mismatch(&self, wanted: impl Fn(&Mismatch) -> Option<&String>) -> Result<(), String> {
+        let mut found = self.model_mismatches.iter();
         let found = found.find_map(|(node, key, mismatch)| Some((*node, key, wanted(mismatch)?)));
         found.map_or(Ok(()), |(node, key, what)| Err(format!("'{key}' on {} {what}", self.sim.node(node).id)))
     }
 
-    /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `due`.
-    fn is_due(&self, due: impl Fn(&Bounds) -> Duration) -> bool {
-        let fault_history = self.fault_history.deadlines(self.sim);
-        self.due || fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= due(&bounds))
+    /// Returns `true` if the cluster has been undisturbed for at least the bound selected by `bound`.
+    fn has_deadline_passed(&self, bound: impl Fn(&Bounds) -> Duration) -> bool {
+        let deadlines = self.fault_history.convergence_deadlines(self.sim);
+        self.assumes_deadlines_passed
+            || deadlines.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bound(&bounds))
     }
 }
 
@@ -199,31 +200,35 @@ trait Checker {
     fn property(&self) -> Property;
 
     /// Called for each trace record, in order.
-    fn on_record(&mut self, _record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, _record: &TraceRecord) -> Result<(), String> {
         Ok(())
     }
 
     /// Called for each event on the modelled machines, in order.
-    fn on_machine_record(&mut self, _record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
+    fn on_machine_record(
+        &mut self,
+        _record: &MachineRecord,
+        _context: &CheckContext<'_>,
+    ) -> Result<(), String> {
         Ok(())
     }
 
     /// Called after each batch of trace records, once all records up to the current simulated time have been
-    /// passed to `on_record`.
-    fn on_records_end(&mut self, _view: &View<'_>) -> Result<(), String> {
+    /// passed to `on_trace_record`.
+    fn after_trace_batch(&mut self, _context: &CheckContext<'_>) -> Result<(), String> {
         Ok(())
     }
 
     /// Called after a node has left the cluster and stopped.
-    fn on_stopped(&mut self, _node: u32, _view: &View<'_>) -> Result<(), String> {
+    fn on_node_left(&mut self, _node: u32, _context: &CheckContext<'_>) -> Result<(), String> {
         Ok(())
     }
 
     /// Called once per simulated second and at the end of the scenario.
-    fn on_check(&mut self, _view: &View<'_>) -> Result<(), String> {
+    fn on_periodic_check(&mut self, _context: &CheckContext<'_>) -> Result<(), String> {
         Ok(())
     }
 
     /// Called after an action has been applied, before the resulting trace records are processed.
-    fn on_act(&mut self, _act: &Act, _view: &View<'_>) {}
+    fn on_act(&mut self, _act: &Act, _context: &CheckContext<'_>) {}
 }

@@ -3,32 +3,32 @@
 //! The runner applies the scenario's actions itself, at their scheduled times, so that it can record the
 //! effect of each write. The course of the run is the same as without checkers.
 
-use super::acknowledged::Acknowledged;
-use super::backwards::Backwards;
-use super::bounded::Bounded;
-use super::broadcast::Broadcast;
-use super::convergence::Convergence;
-use super::counters::Counters;
-use super::dead::Dead;
-use super::deleted::Deleted;
-use super::down_members::DownMembers;
+use super::acknowledged::LostWriteChecker;
+use super::backwards::MemberRegressionChecker;
+use super::bounded::SizeLimitChecker;
+use super::broadcast::BroadcastChecker;
+use super::convergence::ConvergenceChecker;
+use super::counters::CounterChecker;
+use super::dead::FailureDetectionChecker;
+use super::deleted::ResurrectionChecker;
+use super::down_members::DownMemberChecker;
 use super::expected::{self, Mismatch, ReadTime};
-use super::false_positives::FalsePositives;
+use super::false_positives::FalsePositiveChecker;
 use super::fault_history::FaultHistory;
-use super::forgotten::Forgotten;
-use super::hashes::Hashes;
-use super::ledger::Ledger;
-use super::left::Left;
+use super::forgotten::MemberRemovalChecker;
+use super::hashes::StoreHashChecker;
+use super::ledger::WriteLedger;
+use super::left::GracefulLeaveChecker;
 use super::limit::Limit;
-use super::live::Live;
-use super::services::Services;
-use super::survived::Survived;
-use super::synced::Synced;
-use super::{Checker, Property, View, Violation};
+use super::live::LiveMemberChecker;
+use super::services::ServiceChecker;
+use super::survived::HandoffChecker;
+use super::synced::FirstSyncChecker;
+use super::{CheckContext, Checker, Property, Violation};
 use crate::disk::{self, Storage};
 use crate::machine::MachineEvent;
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Timed};
-use crate::sim::{Sim, TimerLoop, Totals};
+use crate::sim::{Sim, StuckTimer, Totals};
 use rumormill_core::event::{Event, TraceEvent, TraceRecord};
 use rumormill_core::hash::StateHash;
 use rumormill_core::store::{DOUBTED_MAX, Key};
@@ -71,12 +71,12 @@ pub fn check(scenario: &Scenario) -> Result<Checked, ScenarioError> {
 
 /// Like [`check`], for a scenario with conditions.
 pub fn check_extended(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(scenario, disk::honest)?.run_to_result(false))
+    Ok(CheckedRun::new(scenario, disk::honest)?.run_to_result(false))
 }
 
 /// Like [`check_until_settled`], for a scenario with conditions.
 pub fn check_extended_until_settled(scenario: &ExtendedScenario) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(scenario, disk::honest)?.run_to_result(true))
+    Ok(CheckedRun::new(scenario, disk::honest)?.run_to_result(true))
 }
 
 /// Like [`check`], but stops early once all properties have held for several rounds after the last action.
@@ -89,29 +89,29 @@ pub fn check_until_settled(scenario: &Scenario) -> Result<Checked, ScenarioError
 
 /// Like [`check_until_settled`], but uses `storage` to recover data after power failures.
 pub fn check_on(scenario: &Scenario, storage: Storage) -> Result<Checked, ScenarioError> {
-    Ok(Run::new(&scenario.clone().into(), storage)?.run_to_result(true))
+    Ok(CheckedRun::new(&scenario.clone().into(), storage)?.run_to_result(true))
 }
 
-struct Run {
+struct CheckedRun {
     sim: Sim,
-    acts: std::iter::Peekable<std::vec::IntoIter<Timed>>,
-    end: Instant,
-    check_at: Instant,
-    ledger: Ledger,
+    remaining_acts: std::iter::Peekable<std::vec::IntoIter<Timed>>,
+    ends_at: Instant,
+    next_check_at: Instant,
+    ledger: WriteLedger,
     fault_history: FaultHistory,
     checkers: Vec<Box<dyn Checker>>,
     /// For each node, the hash, tombstone count and generation of its store when it was last compared with
     /// the reference model. Used to skip unchanged stores.
-    compared_versions: Vec<Option<(StateHash, usize, Generation)>>,
+    last_checked_store_versions: Vec<Option<(StateHash, usize, Generation)>>,
     /// The last time at which a node restarted with its data.
-    recovered_at: Option<Instant>,
+    last_restart_with_data_at: Option<Instant>,
     /// The time since which all liveness properties have held.
     settled_at: Option<Instant>,
     /// Total number of messages that had been sent when the cluster converged (at `settled_at`).
     messages_when_settled: u64,
 }
 
-impl Run {
+impl CheckedRun {
     fn new(extended: &ExtendedScenario, storage: Storage) -> Result<Self, ScenarioError> {
         extended.check()?;
         let scenario = &extended.base;
@@ -123,36 +123,36 @@ impl Run {
         let (clocks, mut acts): (Vec<Timed>, Vec<Timed>) = scenario.acts.iter().cloned().partition(at_start);
         acts.sort_by_key(|timed| timed.at_us);
         let mut fault_history = FaultHistory::new(scenario);
-        extended.conditions.iter().for_each(|timed| fault_history.expect_condition(timed));
-        let mut checkers = checkers(extended);
-        checkers.extend(super::rollouts::checkers(extended));
+        extended.conditions.iter().for_each(|timed| fault_history.record_scheduled_condition(timed));
+        let mut checkers = cluster_checkers(extended);
+        checkers.extend(super::rollouts::rollout_checkers(extended));
         let storage = extended.has_power_cuts().then_some(storage);
         let mut without_acts = extended.clone();
         without_acts.base.acts.clone_from(&clocks);
         let mut sim = Sim::with_storage(without_acts, storage)?;
-        let ledger = Ledger::new(scenario.nodes);
+        let ledger = WriteLedger::new(scenario.nodes);
         for timed in &clocks {
             fault_history.on_act(&timed.act, Instant::ZERO);
-            let view = View {
+            let context = CheckContext {
                 sim: &sim,
                 ledger: &ledger,
                 fault_history: &fault_history,
-                mismatches: &[],
-                due: false,
+                model_mismatches: &[],
+                assumes_deadlines_passed: false,
             };
-            checkers.iter_mut().for_each(|checker| checker.on_act(&timed.act, &view));
+            checkers.iter_mut().for_each(|checker| checker.on_act(&timed.act, &context));
         }
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         Ok(Self {
-            end: Instant::ZERO + scenario.until_us,
-            check_at: Instant::ZERO + CHECK_INTERVAL,
+            ends_at: Instant::ZERO + scenario.until_us,
+            next_check_at: Instant::ZERO + CHECK_INTERVAL,
             ledger,
             fault_history,
             checkers,
-            compared_versions: vec![None; scenario.nodes as usize],
-            recovered_at: None,
-            acts: acts.into_iter().peekable(),
+            last_checked_store_versions: vec![None; scenario.nodes as usize],
+            last_restart_with_data_at: None,
+            remaining_acts: acts.into_iter().peekable(),
             settled_at: None,
             messages_when_settled: 0,
             sim,
@@ -160,45 +160,45 @@ impl Run {
     }
 
     fn run_to_result(mut self, stop_when_settled: bool) -> Checked {
-        let violation = self.run_checks(stop_when_settled).err();
+        let violation = self.run_until_end_or_violation(stop_when_settled).err();
         let Totals { events, messages, .. } = self.sim.totals();
-        let fault_history = self.fault_history.deadlines(&self.sim);
-        let quiet = fault_history.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
+        let deadlines = self.fault_history.convergence_deadlines(&self.sim);
+        let quiet = deadlines.is_some_and(|(since, bounds)| self.sim.now().since(since) >= bounds.equal);
         // The deadlines of rollouts are later than that of convergence, so only an observed result counts.
-        let has_rollouts = self.sim.machine_model(0).is_some();
+        let has_rollouts = self.sim.rollout_machine(0).is_some();
         let settled = (quiet && !has_rollouts) || self.settled_at.is_some();
         Checked { violation, settled, writes: self.ledger.writes().len() as u32, events, messages }
     }
 
-    fn run_checks(&mut self, stop_when_settled: bool) -> Result<(), Violation> {
+    fn run_until_end_or_violation(&mut self, stop_when_settled: bool) -> Result<(), Violation> {
         for node in 0..self.sim.nodes() {
             self.update_ledger(node)?;
         }
-        self.take_records()?;
+        self.check_new_records()?;
         loop {
-            let act_at = self.acts.peek().map(|timed| Instant::ZERO + timed.at_us);
-            let next = act_at.unwrap_or(self.end).min(self.check_at).min(self.end);
+            let act_at = self.remaining_acts.peek().map(|timed| Instant::ZERO + timed.at_us);
+            let next = act_at.unwrap_or(self.ends_at).min(self.next_check_at).min(self.ends_at);
             let events_max = EVENT_RATE_BASE + EVENT_RATE_PER_PAIR * u64::from(self.sim.nodes()).pow(2);
             let before = self.sim.totals().events;
             while self.sim.run_until(next, EVENTS_MAX) == EVENTS_MAX {
                 let events = self.sim.totals().events - before;
                 if events > events_max {
                     let what = format!("message loop: {events} events in one second");
-                    return Err(self.violation(Property::Bounded, what));
+                    return Err(self.new_violation(Property::Bounded, what));
                 }
-                self.take_records()?;
-                if let Some(TimerLoop { node, due }) = self.sim.timer_loop() {
+                self.check_new_records()?;
+                if let Some(StuckTimer { node, kind: due }) = self.sim.first_stuck_timer() {
                     let what = format!("{} is stuck in a timer loop: {due:?}", self.sim.node(node).id);
-                    return Err(self.violation(Property::Bounded, what));
+                    return Err(self.new_violation(Property::Bounded, what));
                 }
             }
-            self.take_records()?;
+            self.check_new_records()?;
             if act_at == Some(next) {
                 self.apply_next_act()?;
             } else {
-                self.check_periodically()?;
-                self.check_at = next + CHECK_INTERVAL;
-                if next == self.end || (self.has_stayed_settled() && stop_when_settled) {
+                self.run_periodic_checks()?;
+                self.next_check_at = next + CHECK_INTERVAL;
+                if next == self.ends_at || (self.has_stayed_settled() && stop_when_settled) {
                     return self.check_idle_traffic();
                 }
             }
@@ -220,21 +220,21 @@ impl Run {
 
     /// Returns the time of the last disturbance, if all faults have ended and all liveness properties hold.
     fn last_disturbance_if_settled(&mut self) -> Option<Instant> {
-        let (disturbed_at, _) = self.fault_history.deadlines(&self.sim)?;
-        if self.acts.peek().is_some() || self.sim.now() < disturbed_at {
+        let (disturbed_at, _) = self.fault_history.convergence_deadlines(&self.sim)?;
+        if self.remaining_acts.peek().is_some() || self.sim.now() < disturbed_at {
             return None;
         }
-        let view = View {
+        let context = CheckContext {
             sim: &self.sim,
             ledger: &self.ledger,
             fault_history: &self.fault_history,
-            mismatches: &[],
-            due: true,
+            model_mismatches: &[],
+            assumes_deadlines_passed: true,
         };
-        // This calls `on_check` a second time at the same instant. That is safe, because a repeated call does
+        // This calls `on_periodic_check` a second time at the same instant. That is safe, because a repeated call does
         // not change the state of a checker.
         for checker in &mut self.checkers {
-            checker.on_check(&view).ok()?;
+            checker.on_periodic_check(&context).ok()?;
         }
         Some(disturbed_at)
     }
@@ -242,8 +242,8 @@ impl Run {
     /// Returns `true` if the cluster has been settled long enough for delayed effects of earlier faults to
     /// appear.
     fn has_observed_long_enough(&self) -> bool {
-        let observation_period =
-            self.fault_history.observation_period(self.sim.nodes()) + self.fault_history.forgets_within();
+        let observation_period = self.fault_history.observation_time_after_settling(self.sim.nodes())
+            + self.fault_history.member_removal_wait();
         self.settled_at.is_some_and(|since| self.sim.now().since(since) >= observation_period)
     }
 
@@ -261,50 +261,50 @@ impl Run {
         let since = since.since(Instant::ZERO);
         let what =
             format!("{sent} messages were sent since the cluster settled at {since}; the limit is {most}");
-        Err(self.violation(Property::Quiet, what))
+        Err(self.new_violation(Property::Quiet, what))
     }
 
     /// Applies the next action of the scenario.
     fn apply_next_act(&mut self) -> Result<(), Violation> {
-        let Some(Timed { act, .. }) = self.acts.next() else { return Ok(()) };
-        let before = self.ledger.before_write(&act, &self.sim);
+        let Some(Timed { act, .. }) = self.remaining_acts.next() else { return Ok(()) };
+        let before = self.ledger.capture_pending_write(&act, &self.sim);
         let done = self.sim.apply(act.clone()).is_ok();
         self.fault_history.on_act(&act, self.sim.now());
         if let Act::Network(_) = act {
             // Frames sent under the previous network conditions keep their arrival times and delay later
             // frames. The convergence deadlines therefore start only when the last of them has arrived.
             let arrivals = self.sim.in_flight().map(|flight| flight.arrives_at);
-            self.fault_history.wait_for(arrivals.max().unwrap_or_default());
+            self.fault_history.mark_disturbed_until(arrivals.max().unwrap_or_default());
         }
-        let view = View {
+        let context = CheckContext {
             sim: &self.sim,
             ledger: &self.ledger,
             fault_history: &self.fault_history,
-            mismatches: &[],
-            due: false,
+            model_mismatches: &[],
+            assumes_deadlines_passed: false,
         };
-        self.checkers.iter_mut().for_each(|checker| checker.on_act(&act, &view));
+        self.checkers.iter_mut().for_each(|checker| checker.on_act(&act, &context));
         if let (Some(before), true) = (before, done) {
-            let outcome = self.ledger.after_write(before, &act, &self.sim);
-            outcome.map_err(|what| self.violation(Property::Backwards, what))?;
+            let outcome = self.ledger.record_accepted_writes(before, &act, &self.sim);
+            outcome.map_err(|what| self.new_violation(Property::Backwards, what))?;
         }
-        self.take_records()
+        self.check_new_records()
     }
 
-    fn take_records(&mut self) -> Result<(), Violation> {
+    fn check_new_records(&mut self) -> Result<(), Violation> {
         let mut stopped = Vec::new();
         for record in self.sim.take_trace() {
-            self.fault_history.on_record(&record);
+            self.fault_history.on_trace_record(&record);
             for checker in &mut self.checkers {
                 let property = checker.property();
                 let at_us = record.at.since(Instant::ZERO);
-                checker.on_record(&record).map_err(|what| Violation { property, at_us, what })?;
+                checker.on_trace_record(&record).map_err(|what| Violation { property, at_us, what })?;
             }
-            if may_have_seen(&record)
+            if may_change_seen_writes(&record)
                 && let Some(node) = record.node.as_ref().and_then(|id| self.sim.index_of(id))
             {
                 if let TraceEvent::Recovered { .. } = record.event {
-                    self.recovered_at = Some(record.at);
+                    self.last_restart_with_data_at = Some(record.at);
                 }
                 self.update_ledger(node)?;
             }
@@ -314,74 +314,74 @@ impl Run {
                 stopped.push(node);
             }
         }
-        // The simulation has already advanced past the moment at which these nodes stopped. Call `on_stopped`
+        // The simulation has already advanced past the moment at which these nodes stopped. Call `on_node_left`
         // only now, so that the checkers have seen all trace records up to the current time.
-        stopped.into_iter().try_for_each(|node| self.on_stopped(node))?;
-        self.take_machine_records()?;
-        self.run_hook(&[], |checker, view| checker.on_records_end(view))
+        stopped.into_iter().try_for_each(|node| self.on_node_left(node))?;
+        self.check_new_machine_records()?;
+        self.call_each_checker(&[], |checker, context| checker.after_trace_batch(context))
     }
 
-    fn take_machine_records(&mut self) -> Result<(), Violation> {
+    fn check_new_machine_records(&mut self) -> Result<(), Violation> {
         for record in self.sim.take_machine_records() {
             match &record.event {
                 MachineEvent::Planned { plan, .. } => self.ledger.exclude_from_model(&plan.key),
-                MachineEvent::ProtocolWrote => self.fault_history.wait_for(record.at),
+                MachineEvent::ProtocolWrote => self.fault_history.mark_disturbed_until(record.at),
                 _ => {}
             }
-            self.run_hook(&[], |checker, view| checker.on_machine_record(&record, view))?;
+            self.call_each_checker(&[], |checker, context| checker.on_machine_record(&record, context))?;
         }
         Ok(())
     }
 
-    fn on_stopped(&mut self, node: u32) -> Result<(), Violation> {
+    fn on_node_left(&mut self, node: u32) -> Result<(), Violation> {
         // Update the ledger for every node first, because other nodes may have received writes whose trace
         // records have not been processed yet.
         (0..self.sim.nodes()).try_for_each(|node| self.update_ledger(node))?;
-        self.run_hook(&[], |checker, view| checker.on_stopped(node, view))
+        self.call_each_checker(&[], |checker, context| checker.on_node_left(node, context))
     }
 
     /// Calls a hook of every checker, and returns the first violation.
-    fn run_hook(
+    fn call_each_checker(
         &mut self,
         mismatches: &[(u32, Key, Mismatch)],
-        hook: impl Fn(&mut dyn Checker, &View<'_>) -> Result<(), String>,
+        hook: impl Fn(&mut dyn Checker, &CheckContext<'_>) -> Result<(), String>,
     ) -> Result<(), Violation> {
-        let view = View {
+        let context = CheckContext {
             sim: &self.sim,
             ledger: &self.ledger,
             fault_history: &self.fault_history,
-            mismatches,
-            due: false,
+            model_mismatches: mismatches,
+            assumes_deadlines_passed: false,
         };
         let at_us = self.sim.now().since(Instant::ZERO);
         for checker in &mut self.checkers {
             let property = checker.property();
-            hook(checker.as_mut(), &view).map_err(|what| Violation { property, at_us, what })?;
+            hook(checker.as_mut(), &context).map_err(|what| Violation { property, at_us, what })?;
         }
         Ok(())
     }
 
     fn update_ledger(&mut self, node: u32) -> Result<(), Violation> {
         let outcome = self.ledger.update_seen_writes(node, &self.sim);
-        outcome.map_err(|what| self.violation(Property::Backwards, what))
+        outcome.map_err(|what| self.new_violation(Property::Backwards, what))
     }
 
-    fn check_periodically(&mut self) -> Result<(), Violation> {
-        let mismatches = self.compare();
-        self.run_hook(&mismatches, |checker, view| checker.on_check(view))
+    fn run_periodic_checks(&mut self) -> Result<(), Violation> {
+        let mismatches = self.compare_stores_with_model();
+        self.call_each_checker(&mismatches, |checker, context| checker.on_periodic_check(context))
     }
 
     /// Compares each store that may have changed with the reference model.
-    fn compare(&mut self) -> Vec<(u32, Key, Mismatch)> {
+    fn compare_stores_with_model(&mut self) -> Vec<(u32, Key, Mismatch)> {
         let mut mismatches = Vec::new();
         let now = self.sim.now();
-        let expiry_tolerance = self.fault_history.expiry_error_max(self.sim.nodes());
+        let expiry_tolerance = self.fault_history.ttl_expiry_tolerance(self.sim.nodes());
         // After a node restarts with its data, expired values may stay readable for a while, on that node and
         // on peers that it syncs with. The node does not expire them until a peer has confirmed their expiry
         // times, because its own clock may be wrong. Expiry is not checked during this period.
         let in_doubt =
             Duration::from_micros(DOUBTED_MAX.as_micros().saturating_add(expiry_tolerance.as_micros()));
-        let is_in_doubt = self.recovered_at.is_some_and(|at| now.since(at) <= in_doubt);
+        let is_in_doubt = self.last_restart_with_data_at.is_some_and(|at| now.since(at) <= in_doubt);
         let moment = ReadTime {
             now,
             expiry_tolerance: if is_in_doubt { Duration::from_micros(u64::MAX) } else { expiry_tolerance },
@@ -390,15 +390,15 @@ impl Run {
             let Some(engine) = node.engine else { continue };
             let store = engine.state();
             let depends = Some((store.version().hash, store.deletes(), store.writer().generation));
-            let compared_versions = &mut self.compared_versions[node.index as usize];
-            if *compared_versions == depends && !self.ledger.any_expires() {
+            let compared_versions = &mut self.last_checked_store_versions[node.index as usize];
+            if *compared_versions == depends && !self.ledger.has_keys_with_ttl() {
                 continue;
             }
             *compared_versions = depends;
             let seen_writes = self.ledger.seen_writes(node.index);
-            for (key, writes) in self.ledger.keys() {
+            for (key, writes) in self.ledger.write_indices_by_modelled_key() {
                 if let Some(mismatch) =
-                    expected::compare(&self.ledger, (key, writes), seen_writes, store, moment)
+                    expected::compare_with_model(&self.ledger, (key, writes), seen_writes, store, moment)
                 {
                     mismatches.push((node.index, key.clone(), mismatch));
                 }
@@ -407,13 +407,13 @@ impl Run {
         mismatches
     }
 
-    fn violation(&self, property: Property, what: String) -> Violation {
+    fn new_violation(&self, property: Property, what: String) -> Violation {
         Violation { property, at_us: self.sim.now().since(Instant::ZERO), what }
     }
 }
 
 /// Returns `true` if the event may have changed the set of writes that its node has seen.
-fn may_have_seen(record: &TraceRecord) -> bool {
+fn may_change_seen_writes(record: &TraceRecord) -> bool {
     match &record.event {
         TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => true,
         TraceEvent::Node(Event::Received { kind, news, .. }) => *news || kind.is_payload(),
@@ -421,26 +421,26 @@ fn may_have_seen(record: &TraceRecord) -> bool {
     }
 }
 
-fn checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
+fn cluster_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
     vec![
-        Box::new(Limit::for_scenario(scenario)),
-        Box::new(Backwards::default()),
-        Box::new(Synced::default()),
-        Box::new(Bounded),
-        Box::new(Hashes),
-        Box::new(Counters),
-        Box::new(Deleted),
-        Box::new(Acknowledged),
-        Box::new(Survived::default()),
-        Box::new(Services),
-        Box::new(Live::default()),
-        Box::new(Dead),
-        Box::new(DownMembers::default()),
-        Box::new(FalsePositives::default()),
-        Box::new(Left::default()),
-        Box::new(Forgotten::default()),
-        Box::new(Convergence),
-        Box::new(Broadcast::new(scenario)),
+        Box::new(Limit::rate_limit_checker_for(scenario)),
+        Box::new(MemberRegressionChecker::default()),
+        Box::new(FirstSyncChecker::default()),
+        Box::new(SizeLimitChecker),
+        Box::new(StoreHashChecker),
+        Box::new(CounterChecker),
+        Box::new(ResurrectionChecker),
+        Box::new(LostWriteChecker),
+        Box::new(HandoffChecker::default()),
+        Box::new(ServiceChecker),
+        Box::new(LiveMemberChecker::default()),
+        Box::new(FailureDetectionChecker),
+        Box::new(DownMemberChecker::default()),
+        Box::new(FalsePositiveChecker::default()),
+        Box::new(GracefulLeaveChecker::default()),
+        Box::new(MemberRemovalChecker::default()),
+        Box::new(ConvergenceChecker),
+        Box::new(BroadcastChecker::new(scenario)),
     ]
 }
 
@@ -458,8 +458,8 @@ mod tests {
         let outcome = |expected: &Scenario, strategy| {
             let tuning = Tuning { strategy, arity: 1, ..expected.tuning };
             let actual = Scenario { tuning, until_us: Duration::from_secs(26), ..expected.clone() };
-            let mut run = Run::new(&actual.into(), disk::honest).expect("the scenario is valid");
-            run.checkers = vec![Box::new(Broadcast::new(&expected.clone().into()))];
+            let mut run = CheckedRun::new(&actual.into(), disk::honest).expect("the scenario is valid");
+            run.checkers = vec![Box::new(BroadcastChecker::new(&expected.clone().into()))];
             run.run_to_result(true).violation.map_or(String::new(), |violation| violation.what)
         };
         let is_missed = |seed: &u64| {

@@ -7,7 +7,7 @@
 //! [`Property`] is released and cannot gain a variant, so violations are reported as [`Property::Survived`].
 
 use super::bits::BitSet;
-use super::{Checker, Property, View};
+use super::{CheckContext, Checker, Property};
 use crate::scenario::Act;
 use crate::sim::NodeView;
 use rumormill_core::engine::SyncState;
@@ -16,20 +16,20 @@ use rumormill_core::{Generation, MessageKind, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
-pub(super) struct Synced {
+pub(super) struct FirstSyncChecker {
     /// The writes that each node had seen before the current batch of trace records.
-    seen: BTreeMap<NodeId, BitSet>,
+    seen_writes_by_node: BTreeMap<NodeId, BitSet>,
     /// For each pair of receiver and sender, the writes that the sender had seen when it sent its first delta
     /// to that receiver.
-    offered_writes: BTreeMap<(NodeId, NodeId), BitSet>,
+    sender_writes_at_first_delta: BTreeMap<(NodeId, NodeId), BitSet>,
     /// For each node, the peer from which it was last observed to be copying its initial data.
-    sources: BTreeMap<NodeId, NodeId>,
+    sync_source_by_node: BTreeMap<NodeId, NodeId>,
     /// The nodes whose first sync has completed and has been verified since they last started.
     verified_nodes: BTreeSet<NodeId>,
     /// The writes that all nodes had seen when a rolling restart stopped one of them.
-    replicated_writes: BitSet,
+    fully_replicated_writes: BitSet,
     /// The node that is being restarted, and its generation before the restart.
-    restarting: Option<Restart>,
+    restart_in_progress: Option<Restart>,
     /// Whether any node has crashed, or has left while another node was not synced. The rolling restart
     /// guarantee then no longer applies.
     has_unsafe_restart: bool,
@@ -47,11 +47,11 @@ fn has_synced(node: &NodeView<'_>) -> bool {
 }
 
 /// Returns the first of `writes` that the node's store has not seen.
-fn first_missing(writes: &BitSet, node: &NodeView<'_>, view: &View<'_>) -> Option<usize> {
+fn first_missing_write(writes: &BitSet, node: &NodeView<'_>, context: &CheckContext<'_>) -> Option<usize> {
     let store = node.engine?.state();
-    let mut recorded = view.ledger.writes().iter().enumerate();
-    recorded.position(|(at, op)| {
-        writes.contains(at) && !store.has_seen(&op.dot.writer, op.dot.sequence, &op.place)
+    let mut recorded = context.ledger.writes().iter().enumerate();
+    recorded.position(|(at, write)| {
+        writes.contains(at) && !store.has_seen(&write.dot.writer, write.dot.sequence, &write.entry_key)
     })
 }
 
@@ -60,23 +60,25 @@ struct Restart {
     old_generation: Generation,
 }
 
-impl Checker for Synced {
+impl Checker for FirstSyncChecker {
     fn property(&self) -> Property {
         Property::Survived
     }
 
-    fn on_act(&mut self, act: &Act, view: &View<'_>) {
+    fn on_act(&mut self, act: &Act, context: &CheckContext<'_>) {
         let Act::Leave { node } = act else { return };
-        if !view.sim.node(*node).up {
+        if !context.sim.node(*node).up {
             return;
         }
-        let mut others = view.sim.iter().filter(|other| other.index != *node);
-        let is_previous_done = self.restarting.is_none();
-        if view.sim.nodes() > 1 && is_previous_done && others.all(|other| has_synced(&other)) {
-            let is_everywhere =
-                |at: &usize| (0..view.sim.nodes()).all(|node| view.ledger.seen_writes(node).contains(*at));
-            self.replicated_writes.extend(&(0..view.ledger.writes().len()).filter(is_everywhere).collect());
-            self.restarting = view
+        let mut others = context.sim.iter().filter(|other| other.index != *node);
+        let is_previous_done = self.restart_in_progress.is_none();
+        if context.sim.nodes() > 1 && is_previous_done && others.all(|other| has_synced(&other)) {
+            let is_everywhere = |at: &usize| {
+                (0..context.sim.nodes()).all(|node| context.ledger.seen_writes(node).contains(*at))
+            };
+            self.fully_replicated_writes
+                .insert_all(&(0..context.ledger.writes().len()).filter(is_everywhere).collect());
+            self.restart_in_progress = context
                 .sim
                 .node(*node)
                 .engine
@@ -86,24 +88,24 @@ impl Checker for Synced {
         }
     }
 
-    fn on_record(&mut self, record: &TraceRecord) -> Result<(), String> {
+    fn on_trace_record(&mut self, record: &TraceRecord) -> Result<(), String> {
         let Some(node) = &record.node else { return Ok(()) };
         match &record.event {
             TraceEvent::Node(Event::Sent { to: Some(to), kind: MessageKind::Delta, .. })
                 if !self.verified_nodes.contains(to) =>
             {
-                let seen = || self.seen.get(node).cloned().unwrap_or_default();
-                self.offered_writes.entry((to.clone(), node.clone())).or_insert_with(seen);
+                let seen = || self.seen_writes_by_node.get(node).cloned().unwrap_or_default();
+                self.sender_writes_at_first_delta.entry((to.clone(), node.clone())).or_insert_with(seen);
             }
             TraceEvent::Started { .. } | TraceEvent::Recovered { .. } => {
-                self.seen.remove(node);
-                self.sources.remove(node);
+                self.seen_writes_by_node.remove(node);
+                self.sync_source_by_node.remove(node);
                 self.verified_nodes.remove(node);
-                self.offered_writes.retain(|(to, _), _| to != node);
+                self.sender_writes_at_first_delta.retain(|(to, _), _| to != node);
                 // Deltas that this node sent before its restart may never have arrived. Stop expecting their
                 // writes at the receivers, unless a receiver chose this node as its sync source.
-                for ((to, from), writes) in &mut self.offered_writes {
-                    if from == node && self.sources.get(to) != Some(node) {
+                for ((to, from), writes) in &mut self.sender_writes_at_first_delta {
+                    if from == node && self.sync_source_by_node.get(to) != Some(node) {
                         *writes = BitSet::default();
                     }
                 }
@@ -114,49 +116,54 @@ impl Checker for Synced {
         Ok(())
     }
 
-    fn on_records_end(&mut self, view: &View<'_>) -> Result<(), String> {
-        for node in view.sim.iter() {
+    fn after_trace_batch(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        for node in context.sim.iter() {
             let Some(engine) = node.engine else { continue };
             let status = engine.sync_status();
-            let seen_writes = view.ledger.seen_writes(node.index);
-            if self.seen.get(node.id) != Some(seen_writes) {
-                self.seen.insert(node.id.clone(), seen_writes.clone());
+            let seen_writes = context.ledger.seen_writes(node.index);
+            if self.seen_writes_by_node.get(node.id) != Some(seen_writes) {
+                self.seen_writes_by_node.insert(node.id.clone(), seen_writes.clone());
             }
             let Some(source) = status.source.as_ref() else { continue };
             if self.verified_nodes.contains(node.id) {
                 continue;
             }
-            self.sources.insert(node.id.clone(), source.clone());
+            self.sync_source_by_node.insert(node.id.clone(), source.clone());
             if status.state != SyncState::Synced {
                 continue;
             }
             self.verified_nodes.insert(node.id.clone());
-            let offered_writes = self.offered_writes.get(&(node.id.clone(), source.clone()));
-            if let Some(missing) = offered_writes.and_then(|writes| first_missing(writes, &node, view)) {
-                let missing = view.ledger.describe(missing, view.sim);
+            let offered_writes = self.sender_writes_at_first_delta.get(&(node.id.clone(), source.clone()));
+            if let Some(missing) =
+                offered_writes.and_then(|writes| first_missing_write(writes, &node, context))
+            {
+                let missing = context.ledger.describe_write(missing, context.sim);
                 return Err(format!(
                     "{} reports synced without {missing}, which its source {source} had",
                     node.id
                 ));
             }
-            self.restarting.take_if(|restart| {
+            self.restart_in_progress.take_if(|restart| {
                 restart.node == node.index && restart.old_generation < engine.config().generation
             });
         }
         Ok(())
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
         if self.has_unsafe_restart {
             return Ok(());
         }
         let mut remaining = BitSet::default();
-        view.sim
+        context
+            .sim
             .iter()
             .filter(|node| node.up)
-            .for_each(|node| remaining.extend(view.ledger.seen_writes(node.index)));
-        match self.replicated_writes.first_not_in(&remaining) {
-            Some(lost) => Err(format!("a rolling restart lost {}", view.ledger.describe(lost, view.sim))),
+            .for_each(|node| remaining.insert_all(context.ledger.seen_writes(node.index)));
+        match self.fully_replicated_writes.first_not_in(&remaining) {
+            Some(lost) => {
+                Err(format!("a rolling restart lost {}", context.ledger.describe_write(lost, context.sim)))
+            }
             None => Ok(()),
         }
     }

@@ -13,54 +13,55 @@ const CONSUMER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The part of a node's memory that concerns rollouts. All times are on the node's clock.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Agent {
+pub(crate) struct RolloutAgent {
     pub(crate) rollouts: Rollouts,
     /// The rollout that was staged after the last decision.
     pub(crate) staged_id: Option<RolloutId>,
     /// The start marks that are being saved, or that could not be saved.
-    pub(crate) unsaved_marks: Vec<RolloutId>,
+    pub(crate) unsaved_start_marks: Vec<RolloutId>,
     /// The connected consumers by their numbers.
-    sessions: Map<u64, Session>,
-    running_check: Option<CheckRun>,
-    last_check: Option<CheckRun>,
+    consumer_sessions: Map<u64, ConsumerSession>,
+    running_check: Option<HealthCheckRun>,
+    last_check: Option<HealthCheckRun>,
 }
 
 #[derive(Debug, Clone)]
-struct Session {
-    consumer: u32,
+struct ConsumerSession {
+    consumer_index: u32,
     key: Key,
     last_request: rollout::Consumer,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct CheckRun {
+struct HealthCheckRun {
     started_at: Instant,
     has_passed: bool,
 }
 
-impl Agent {
-    pub(crate) fn on_request(&mut self, consumer: u32, key: Key, last_request: rollout::Consumer) {
-        self.sessions.insert(last_request.number, Session { consumer, key, last_request });
+impl RolloutAgent {
+    pub(crate) fn on_consumer_poll(&mut self, consumer: u32, key: Key, last_request: rollout::Consumer) {
+        self.consumer_sessions
+            .insert(last_request.number, ConsumerSession { consumer_index: consumer, key, last_request });
     }
 
     /// Drops a consumer that has closed its connection.
     pub(crate) fn disconnect(&mut self, consumer: u32) {
-        self.sessions.retain(|_, session| session.consumer != consumer);
+        self.consumer_sessions.retain(|_, session| session.consumer_index != consumer);
     }
 
     pub(crate) fn expire_sessions(&mut self, now: Instant) {
-        self.sessions.retain(|_, session| now < session.last_request.polled_at + CONSUMER_TIMEOUT);
+        self.consumer_sessions.retain(|_, session| now < session.last_request.polled_at + CONSUMER_TIMEOUT);
     }
 
     pub(crate) fn connected_consumers(&self, key: &Key) -> Vec<u32> {
-        self.sessions_of(key).map(|session| session.consumer).collect()
+        self.sessions_of(key).map(|session| session.consumer_index).collect()
     }
 
-    pub(crate) fn start_check(&mut self, has_passed: bool, started_at: Instant) {
-        self.running_check.get_or_insert(CheckRun { started_at, has_passed }).has_passed &= has_passed;
+    pub(crate) fn start_health_check(&mut self, has_passed: bool, started_at: Instant) {
+        self.running_check.get_or_insert(HealthCheckRun { started_at, has_passed }).has_passed &= has_passed;
     }
 
-    pub(crate) fn finish_check(&mut self) {
+    pub(crate) fn finish_health_check(&mut self) {
         if let Some(check) = self.running_check.take() {
             self.last_check = Some(check);
         }
@@ -70,16 +71,16 @@ impl Agent {
         self.last_check.is_some_and(|check| check.has_passed)
     }
 
-    fn sessions_of(&self, key: &Key) -> impl Iterator<Item = &Session> {
-        self.sessions.values().filter(move |session| session.key == *key)
+    fn sessions_of(&self, key: &Key) -> impl Iterator<Item = &ConsumerSession> {
+        self.consumer_sessions.values().filter(move |session| session.key == *key)
     }
 }
 
 /// The input of one decision.
 pub(crate) struct LocalFacts<'a> {
-    pub(crate) agent: &'a Agent,
-    pub(crate) marks: &'a [RolloutId],
-    pub(crate) fails_to_save_marks: bool,
+    pub(crate) agent: &'a RolloutAgent,
+    pub(crate) saved_start_marks: &'a [RolloutId],
+    pub(crate) fails_to_save_start_marks: bool,
     pub(crate) omitted_rules: &'a [RolloutRule],
     pub(crate) now: Instant,
 }
@@ -108,9 +109,9 @@ impl rollout::Machine for LocalFacts<'_> {
     }
 
     fn mark(&self, id: RolloutId) -> Mark {
-        if self.marks.contains(&id) {
+        if self.saved_start_marks.contains(&id) {
             Mark::Saved
-        } else if self.fails_to_save_marks && self.agent.unsaved_marks.contains(&id) {
+        } else if self.fails_to_save_start_marks && self.agent.unsaved_start_marks.contains(&id) {
             Mark::Failed("no space left on device".into())
         } else {
             Mark::Absent

@@ -1,6 +1,6 @@
 //! A model of `render --staged`, which polls its node and loads one key into the service with a command.
 
-use super::environment::{Context, Timer};
+use super::environment::{MachineContext, Timer};
 use super::records::MachineEvent;
 use crate::scenario::{RolloutRule, Symptom};
 use rumormill_core::rollout::{self, Rejection, RolloutId};
@@ -22,10 +22,10 @@ pub(crate) struct StagedValue {
 
 /// The file that a consumer writes.
 #[derive(Debug, Clone, Default, PartialEq)]
-struct Output {
+struct ConsumerOutput {
     value: Option<Value>,
     /// The rollout, if the value is staged.
-    rollout: Option<RolloutId>,
+    staged_by: Option<RolloutId>,
 }
 
 #[derive(Debug, Clone)]
@@ -33,37 +33,37 @@ pub(crate) struct Consumer {
     pub(crate) index: u32,
     pub(crate) key: Key,
     /// Whether the loaded value has shown its symptom.
-    pub(crate) breaks_service: bool,
-    command_duration: Duration,
-    loaded_output: Output,
+    pub(crate) has_broken_service: bool,
+    reload_duration: Duration,
+    loaded_output: ConsumerOutput,
     /// The last stable value that was loaded, which is saved on the disk.
-    saved_value: Option<Value>,
+    saved_stable_value: Option<Value>,
     start_count: u32,
-    process: Option<Process>,
+    process: Option<ConsumerProcess>,
 }
 
 /// The memory of a running consumer.
 #[derive(Debug, Clone, Default)]
-struct Process {
-    responded_at: Instant,
+struct ConsumerProcess {
+    last_poll_response_at: Instant,
     stable_value: Option<Value>,
     staged_value: Option<StagedValue>,
     /// The output that the running command loads.
-    pending_output: Option<Output>,
+    output_being_loaded: Option<ConsumerOutput>,
     /// The rollout that this process never applies again.
     failed_rollout: Option<RolloutId>,
     rejected_stable_value: Option<Value>,
 }
 
 impl Consumer {
-    pub(crate) fn new(index: u32, key: Key, command_duration: Duration) -> Self {
+    pub(crate) fn new(index: u32, key: Key, reload_duration: Duration) -> Self {
         Self {
             index,
             key,
-            breaks_service: false,
-            command_duration,
-            loaded_output: Output::default(),
-            saved_value: None,
+            has_broken_service: false,
+            reload_duration,
+            loaded_output: ConsumerOutput::default(),
+            saved_stable_value: None,
             start_count: 0,
             process: None,
         }
@@ -78,7 +78,7 @@ impl Consumer {
     }
 
     pub(crate) fn loaded_rollout(&self) -> Option<RolloutId> {
-        self.loaded_output.rollout
+        self.loaded_output.staged_by
     }
 
     pub(crate) fn has_rejected(&self, value: &Value) -> bool {
@@ -86,130 +86,133 @@ impl Consumer {
     }
 
     /// Starts a new process, which first restores the stable output.
-    pub(crate) fn start(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn start(&mut self, context: &mut MachineContext<'_>) {
         self.start_count += 1;
-        self.process = Some(Process::default());
+        self.process = Some(ConsumerProcess::default());
         context
             .record(MachineEvent::ConsumerStarted { consumer: self.index, rollout: self.loaded_rollout() });
-        self.reconcile(context);
+        self.reload_if_output_changed(context);
         self.poll_after(Duration::ZERO, context);
     }
 
-    pub(crate) fn stop(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn stop(&mut self, context: &mut MachineContext<'_>) {
         self.process = None;
         context.record(MachineEvent::ConsumerStopped { consumer: self.index });
     }
 
-    pub(super) fn power_off(&mut self, context: &mut Context<'_>) {
+    pub(super) fn power_off(&mut self, context: &mut MachineContext<'_>) {
         self.stop(context);
-        self.load(Output::default(), context);
+        self.load_into_service(ConsumerOutput::default(), context);
     }
 
     /// Restores the stable output before the service starts.
-    pub(super) fn boot(&mut self, context: &mut Context<'_>) {
-        self.load(Output { value: self.saved_value.clone(), rollout: None }, context);
+    pub(super) fn boot(&mut self, context: &mut MachineContext<'_>) {
+        self.load_into_service(
+            ConsumerOutput { value: self.saved_stable_value.clone(), staged_by: None },
+            context,
+        );
         self.start(context);
     }
 
-    pub(crate) fn poll_after(&self, delay: Duration, context: &mut Context<'_>) {
+    pub(crate) fn poll_after(&self, delay: Duration, context: &mut MachineContext<'_>) {
         context.set_timer(Timer::Poll { consumer: self.index }, delay);
     }
 
     /// Returns the content of the next request, or `None` if the consumer is not running.
-    pub(crate) fn request(&self, polled_at: Instant) -> Option<rollout::Consumer> {
+    pub(crate) fn next_poll_request(&self, polled_at: Instant) -> Option<rollout::Consumer> {
         let process = self.process.as_ref()?;
         Some(rollout::Consumer {
             number: u64::from(self.index) << 32 | u64::from(self.start_count),
             polled_at,
-            applied: if process.pending_output.is_none() { self.loaded_rollout() } else { None },
+            applied: if process.output_being_loaded.is_none() { self.loaded_rollout() } else { None },
             rejection: process
                 .failed_rollout
                 .map(|id| Rejection { id, output: "the value was not applied".into() }),
         })
     }
 
-    pub(crate) fn on_response(
+    pub(crate) fn on_poll_response(
         &mut self,
         stable: Option<Value>,
         staged: Option<StagedValue>,
-        context: &mut Context<'_>,
+        context: &mut MachineContext<'_>,
     ) {
         let Some(process) = &mut self.process else { return };
         let interval = if staged.is_some() { STAGED_POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
-        process.responded_at = context.now;
+        process.last_poll_response_at = context.now;
         process.stable_value = stable;
         process.staged_value = staged;
-        self.reconcile(context);
+        self.reload_if_output_changed(context);
         self.poll_after(interval, context);
     }
 
     /// Keeps waiting for a paused node, until the request times out or the staged value expires.
-    pub(crate) fn on_no_response(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn on_poll_unanswered(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &self.process else { return };
-        let mut gives_up_at = process.responded_at + REQUEST_TIMEOUT;
+        let mut gives_up_at = process.last_poll_response_at + REQUEST_TIMEOUT;
         if let Some(staged) = &process.staged_value {
             gives_up_at = gives_up_at.min(staged.expires_at);
         }
         if context.now >= gives_up_at {
-            self.on_request_failed(context);
+            self.on_poll_failed(context);
         } else {
             self.poll_after(STAGED_POLL_INTERVAL.min(gives_up_at.since(context.now)), context);
         }
     }
 
-    pub(crate) fn on_request_failed(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn on_poll_failed(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
         if let Some(staged) = process.staged_value.take() {
             process.failed_rollout = Some(staged.id);
         }
-        self.reconcile(context);
+        self.reload_if_output_changed(context);
         self.poll_after(IDLE_POLL_INTERVAL, context);
     }
 
-    pub(crate) fn finish_command(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn finish_reload(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
-        let Some(output) = process.pending_output.take() else { return };
+        let Some(output) = process.output_being_loaded.take() else { return };
         let defect = output.value.as_ref().and_then(|value| context.defect_of(value));
-        let is_restore = output.value == self.saved_value;
+        let is_restore = output.value == self.saved_stable_value;
         if is_restore || defect.is_none_or(|defect| defect.symptom != Symptom::Rejected) {
-            if output.rollout.is_none() {
-                self.saved_value.clone_from(&output.value);
+            if output.staged_by.is_none() {
+                self.saved_stable_value.clone_from(&output.value);
             }
-            self.load(output, context);
-        } else if output.rollout.is_some() {
-            process.failed_rollout = output.rollout;
+            self.load_into_service(output, context);
+        } else if output.staged_by.is_some() {
+            process.failed_rollout = output.staged_by;
         } else {
             process.rejected_stable_value = output.value;
         }
-        self.reconcile(context);
+        self.reload_if_output_changed(context);
     }
 
     /// Runs the command if the service must load another output.
-    fn reconcile(&mut self, context: &mut Context<'_>) {
+    fn reload_if_output_changed(&mut self, context: &mut MachineContext<'_>) {
         let Some(process) = &mut self.process else { return };
-        if process.pending_output.is_some() {
+        if process.output_being_loaded.is_some() {
             return;
         }
-        let output = process.desired_output(self.saved_value.as_ref());
+        let output = process.desired_output(self.saved_stable_value.as_ref());
         if output == self.loaded_output {
             return;
         }
-        if output.value == self.saved_value
+        if output.value == self.saved_stable_value
             && context.environment.omitted_rules.contains(&RolloutRule::Restore)
         {
             return;
         }
         // A commit leaves the file unchanged, and needs no command.
         let duration =
-            if output.value == self.loaded_output.value { Duration::ZERO } else { self.command_duration };
-        process.pending_output = Some(output);
+            if output.value == self.loaded_output.value { Duration::ZERO } else { self.reload_duration };
+        process.output_being_loaded = Some(output);
         context.set_timer(Timer::CommandEnd { consumer: self.index }, duration);
     }
 
-    fn load(&mut self, output: Output, context: &mut Context<'_>) {
+    fn load_into_service(&mut self, output: ConsumerOutput, context: &mut MachineContext<'_>) {
         let consumer = self.index;
         if output.value != self.loaded_output.value {
-            self.breaks_service = false;
+            self.has_broken_service = false;
             match output.value.as_ref().and_then(|value| context.defect_of(value)) {
                 Some(defect) if defect.symptom != Symptom::Rejected => {
                     context.set_timer(Timer::Symptom { consumer }, defect.after_us)
@@ -220,22 +223,22 @@ impl Consumer {
         context.record(MachineEvent::Loaded {
             consumer,
             value: output.value.clone(),
-            rollout: output.rollout,
+            rollout: output.staged_by,
         });
         self.loaded_output = output;
     }
 }
 
-impl Process {
-    fn desired_output(&self, saved_value: Option<&Value>) -> Output {
+impl ConsumerProcess {
+    fn desired_output(&self, saved_value: Option<&Value>) -> ConsumerOutput {
         if let Some(staged) = &self.staged_value
             && self.failed_rollout != Some(staged.id)
         {
-            return Output { value: Some(staged.value.clone()), rollout: Some(staged.id) };
+            return ConsumerOutput { value: Some(staged.value.clone()), staged_by: Some(staged.id) };
         }
         if self.stable_value.is_none() || self.stable_value == self.rejected_stable_value {
-            return Output { value: saved_value.cloned(), rollout: None };
+            return ConsumerOutput { value: saved_value.cloned(), staged_by: None };
         }
-        Output { value: self.stable_value.clone(), rollout: None }
+        ConsumerOutput { value: self.stable_value.clone(), staged_by: None }
     }
 }

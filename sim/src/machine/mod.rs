@@ -7,9 +7,9 @@ mod environment;
 mod consumer;
 mod agent;
 
-pub(crate) use agent::{Agent, LocalFacts};
+pub(crate) use agent::{LocalFacts, RolloutAgent};
 pub(crate) use consumer::{Consumer, StagedValue};
-pub(crate) use environment::{Context, Environment, Timer};
+pub(crate) use environment::{MachineContext, MachineEnvironment, Timer};
 pub(crate) use records::{MachineEvent, MachineRecord};
 
 use rumormill_core::Duration;
@@ -32,17 +32,17 @@ pub struct MachineView<'a> {
 pub(crate) struct Machine {
     /// The machine has a service if it has a consumer.
     pub(crate) consumers: Vec<Consumer>,
-    pub(crate) check_interval: Duration,
+    pub(crate) health_check_interval: Duration,
     /// Whether the service has failed since its last check. The guarantees assume that a check sees every failure.
-    pub(crate) has_unseen_failure: bool,
+    pub(crate) has_failed_since_last_check: bool,
     pub(crate) is_powered_off: bool,
     /// Number of crashes that values have caused.
-    pub(crate) kill_count: u32,
-    pub(crate) is_relay_only: bool,
+    pub(crate) crashes_caused_by_values: u32,
+    pub(crate) only_relays_rollouts: bool,
     /// The start marks on the disk.
-    pub(crate) marks: Vec<RolloutId>,
-    pub(crate) fails_to_save_marks: bool,
-    pub(crate) agent: Agent,
+    pub(crate) saved_start_marks: Vec<RolloutId>,
+    pub(crate) fails_to_save_start_marks: bool,
+    pub(crate) agent: RolloutAgent,
 }
 
 impl Machine {
@@ -51,24 +51,24 @@ impl Machine {
         Some(MachineView {
             value: first.loaded_value(),
             is_staged: self.consumers.iter().any(|consumer| consumer.loaded_rollout().is_some()),
-            is_broken: self.is_broken(),
+            is_broken: self.is_service_broken(),
         })
     }
 
-    pub(crate) fn is_broken(&self) -> bool {
-        self.is_powered_off || self.consumers.iter().any(|consumer| consumer.breaks_service)
+    pub(crate) fn is_service_broken(&self) -> bool {
+        self.is_powered_off || self.consumers.iter().any(|consumer| consumer.has_broken_service)
     }
 
-    pub(crate) fn power_off(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn power_off(&mut self, context: &mut MachineContext<'_>) {
         self.is_powered_off = true;
         for consumer in &mut self.consumers {
             consumer.power_off(context);
         }
     }
 
-    pub(crate) fn boot(&mut self, context: &mut Context<'_>) {
+    pub(crate) fn boot(&mut self, context: &mut MachineContext<'_>) {
         self.is_powered_off = false;
-        self.has_unseen_failure = false;
+        self.has_failed_since_last_check = false;
         for consumer in &mut self.consumers {
             consumer.boot(context);
         }

@@ -9,7 +9,7 @@ pub(crate) struct MachineRecord {
     pub(crate) at: Instant,
     pub(crate) node: u32,
     /// The time on the node's clock, which measures the soak.
-    pub(crate) clock: Instant,
+    pub(crate) node_time: Instant,
     pub(crate) event: MachineEvent,
 }
 

@@ -2,7 +2,7 @@
 //! and backpressure.
 
 use super::Connections;
-use crate::queue::{Queue, Scheduled};
+use crate::queue::{EventQueue, Scheduled};
 use crate::sim::ActError;
 use bytes::Bytes;
 use rumormill_core::event::Fate;
@@ -15,39 +15,39 @@ pub(crate) const RECEIVE_BUFFER_BYTES: u64 = 128 * 1024;
 
 /// A frame in flight.
 #[derive(Debug, Clone)]
-pub(crate) struct Flight {
+pub(crate) struct FrameInFlight {
     pub(crate) link: u64,
     pub(crate) from: u32,
     pub(crate) to: u32,
     /// The end of the link that receives the frame: 0 for the dialling end, 1 for the accepting end.
-    pub(crate) end: u8,
-    pub(crate) tag: FrameMetadata,
+    pub(crate) receiving_end: u8,
+    pub(crate) metadata: FrameMetadata,
     pub(crate) sent_at: Instant,
-    pub(super) written_at: Instant,
+    pub(super) fully_written_at: Instant,
     pub(crate) arrives_at: Instant,
-    pub(crate) lost: Option<Fate>,
+    pub(crate) drop_reason: Option<Fate>,
     /// Whether this is the second copy of a duplicated frame.
-    pub(crate) copy: bool,
+    pub(crate) is_duplicate: bool,
     pub(crate) frame: Bytes,
 }
 
 /// The result of sending a frame.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Sent {
+pub(crate) struct SendOutcome {
     /// Number of copies of the frame that are in flight: 2 if the network duplicated it, otherwise 1.
-    pub(crate) copies: u32,
+    pub(crate) copies_in_flight: u32,
     /// Time at which the sender finishes writing the frame to the link. `None` if the sender is blocked until
     /// the receiver reads from its full buffer.
-    pub(crate) written_at: Option<Instant>,
+    pub(crate) fully_written_at: Option<Instant>,
 }
 
 /// Metadata of a frame, as reported by the sending engine.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FrameMetadata {
-    pub(crate) number: u64,
+    pub(crate) message_number: u64,
     pub(crate) kind: MessageKind,
     pub(crate) cause: Cause,
-    pub(crate) writes: u32,
+    pub(crate) write_count: u32,
 }
 
 impl Connections {
@@ -55,89 +55,99 @@ impl Connections {
     pub(crate) fn send(
         &mut self,
         (link, from_end): (u64, u8),
-        tag: FrameMetadata,
+        metadata: FrameMetadata,
         frame: Bytes,
         now: Instant,
-        queue: &mut Queue,
-    ) -> Option<Sent> {
+        queue: &mut EventQueue,
+    ) -> Option<SendOutcome> {
         let end = 1 - from_end;
         let ends = self.links.get(&link)?.ends;
         let from = ends[usize::from(from_end)].node;
         let to = ends[usize::from(end)].node;
         let read_delay = self.paths.read_delay(to).map(|by| by.draw(&mut self.latency_rng));
-        let travel = self.latency(from, to) + read_delay.unwrap_or_default();
-        let is_gossip = tag.kind != MessageKind::Hello;
+        let travel = self.draw_latency(from, to) + read_delay.unwrap_or_default();
+        let is_gossip = metadata.kind != MessageKind::Hello;
         let happens = |rng: &mut Rng, ppm: u32| ppm > 0 && is_gossip && rng.chance(ppm);
         let unlucky = happens(&mut self.loss_rng, self.network.loss_ppm);
-        let read_delay = happens(&mut self.reorder_rng, self.network.reorder_ppm);
+        let is_reordered = happens(&mut self.reorder_rng, self.network.reorder_ppm);
         let twice = happens(&mut self.duplicate_rng, self.network.duplicate_ppm);
-        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(&link)?.is_unmapped) {
+        let lost = match (self.paths.is_cut(from, to), unlucky || self.links.get(&link)?.has_lost_nat_mapping)
+        {
             (true, _) => Some(Fate::Cut),
             (false, true) => Some(Fate::Loss),
             (false, false) => None,
         };
-        let (leaves_at, written_at) = self.write(link, end, frame.len() as u64, now);
-        let arrives_at = if read_delay {
+        let (leaves_at, written_at) = self.reserve_bandwidth(link, end, frame.len() as u64, now);
+        let arrives_at = if is_reordered {
             let network = self.network.latency;
             leaves_at + travel + network.draw(&mut self.reorder_rng) + network.draw(&mut self.reorder_rng)
         } else {
-            self.arrival(link, end, leaves_at + travel, lost.is_some())
+            self.reserve_in_order_arrival(link, end, leaves_at + travel, lost.is_some())
         };
-        let flight = Flight {
+        let flight = FrameInFlight {
             link,
             from,
             to,
-            end,
-            tag,
+            receiving_end: end,
+            metadata,
             sent_at: now,
-            written_at: leaves_at,
+            fully_written_at: leaves_at,
             arrives_at,
-            lost,
-            copy: false,
+            drop_reason: lost,
+            is_duplicate: false,
             frame,
         };
         if twice && lost.is_none() {
             let arrives_at = arrives_at + self.network.latency.draw(&mut self.duplicate_rng);
             let frame = flight.frame.clone();
-            self.schedule_arrival(Flight { frame, ..flight }, queue);
-            self.schedule_arrival(Flight { arrives_at, copy: true, ..flight }, queue);
+            self.schedule_arrival(FrameInFlight { frame, ..flight }, queue);
+            self.schedule_arrival(FrameInFlight { arrives_at, is_duplicate: true, ..flight }, queue);
         } else {
             self.schedule_arrival(flight, queue);
         }
         if lost == Some(Fate::Cut) || self.paths.is_cut(to, from) {
             self.schedule_break(link, now, queue);
         }
-        Some(Sent { copies: if twice && lost.is_none() { 2 } else { 1 }, written_at })
+        Some(SendOutcome {
+            copies_in_flight: if twice && lost.is_none() { 2 } else { 1 },
+            fully_written_at: written_at,
+        })
     }
 
-    fn schedule_arrival(&mut self, flight: Flight, queue: &mut Queue) {
-        self.flight_count += 1;
-        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.flight_count });
-        self.flights.insert(self.flight_count, flight);
+    fn schedule_arrival(&mut self, flight: FrameInFlight, queue: &mut EventQueue) {
+        self.last_frame_id += 1;
+        queue.push(flight.arrives_at, Scheduled::Frame { flight: self.last_frame_id });
+        self.frames_in_flight.insert(self.last_frame_id, flight);
     }
 
     /// Reserves bandwidth for a frame towards `end`. Returns the time at which the frame departs and the time
     /// at which the sender's write completes. The second time is `None` if a full receive buffer blocks the
     /// write.
-    fn write(&mut self, link: u64, end: u8, bytes: u64, now: Instant) -> (Instant, Option<Instant>) {
+    fn reserve_bandwidth(
+        &mut self,
+        link: u64,
+        end: u8,
+        bytes: u64,
+        now: Instant,
+    ) -> (Instant, Option<Instant>) {
         let bandwidth = self.network.bandwidth_bytes_per_s;
         let Some(connection) = self.links.get_mut(&link) else { return (now, Some(now)) };
         let end = usize::from(end);
-        let start = now.max(connection.busy_until[end]);
+        let start = now.max(connection.transmitting_until[end]);
         let takes_us = match bandwidth {
             0 => 0,
             _ => (bytes * 1_000_000).div_ceil(bandwidth),
         };
         let leaves_at = start + Duration::from_micros(takes_us);
-        connection.busy_until[end] = leaves_at;
-        let blocked_writes = connection.unread_bytes[end] >= RECEIVE_BUFFER_BYTES;
-        connection.blocked_writes[end] += u32::from(blocked_writes);
-        (leaves_at, (!blocked_writes).then_some(leaves_at))
+        connection.transmitting_until[end] = leaves_at;
+        let is_blocked = connection.unread_bytes[end] >= RECEIVE_BUFFER_BYTES;
+        connection.blocked_writes[end] += u32::from(is_blocked);
+        (leaves_at, (!is_blocked).then_some(leaves_at))
     }
 
     /// Adds `bytes` to the receive buffer at one end of a link, for a frame that the process has not read
     /// yet.
-    pub(crate) fn leave_unread(&mut self, link: u64, end: u8, bytes: usize) {
+    pub(crate) fn add_to_receive_buffer(&mut self, link: u64, end: u8, bytes: usize) {
         if let Some(connection) = self.links.get_mut(&link) {
             connection.unread_bytes[usize::from(end)] += bytes as u64;
         }
@@ -145,20 +155,36 @@ impl Connections {
 
     /// Removes `bytes` from the receive buffer at one end of a link. If the buffer is then no longer full,
     /// the sender's blocked writes complete.
-    pub(crate) fn read(&mut self, link: u64, end: u8, bytes: usize, now: Instant, queue: &mut Queue) {
+    pub(crate) fn drain_receive_buffer(
+        &mut self,
+        link: u64,
+        end: u8,
+        bytes: usize,
+        now: Instant,
+        queue: &mut EventQueue,
+    ) {
         let Some(connection) = self.links.get_mut(&link) else { return };
         let at = usize::from(end);
         connection.unread_bytes[at] = connection.unread_bytes[at].saturating_sub(bytes as u64);
         if connection.unread_bytes[at] < RECEIVE_BUFFER_BYTES {
             for _ in 0..core::mem::take(&mut connection.blocked_writes[at]) {
-                queue.push(now.max(connection.busy_until[at]), Scheduled::Written { link, end: 1 - end });
+                queue.push(
+                    now.max(connection.transmitting_until[at]),
+                    Scheduled::Written { link, end: 1 - end },
+                );
             }
         }
     }
 
     /// Returns the time at which a frame reaches one end of a link. This is `at`, or later if the frame would
     /// otherwise overtake an earlier one.
-    pub(super) fn arrival(&mut self, link: u64, end: u8, at: Instant, lost: bool) -> Instant {
+    pub(super) fn reserve_in_order_arrival(
+        &mut self,
+        link: u64,
+        end: u8,
+        at: Instant,
+        lost: bool,
+    ) -> Instant {
         let Some(connection) = self.links.get_mut(&link) else { return at };
         let last = &mut connection.last_arrival[usize::from(end)];
         let arrives = at.max(*last);
@@ -170,12 +196,12 @@ impl Connections {
 
     /// Removes an arriving frame from the network. The frame is marked as lost if its receiving end is
     /// closed.
-    pub(crate) fn take_arrived_frame(&mut self, flight: u64) -> Option<(Flight, LinkId)> {
-        let mut flight = self.flights.remove(&flight)?;
-        let end = self.links.get(&flight.link).map(|link| link.ends[usize::from(flight.end)]);
-        let listening = end.filter(|end| end.open);
-        if listening.is_none() && flight.lost.is_none() {
-            flight.lost = Some(Fate::Gone);
+    pub(crate) fn take_arrived_frame(&mut self, flight: u64) -> Option<(FrameInFlight, LinkId)> {
+        let mut flight = self.frames_in_flight.remove(&flight)?;
+        let end = self.links.get(&flight.link).map(|link| link.ends[usize::from(flight.receiving_end)]);
+        let listening = end.filter(|end| end.is_open);
+        if listening.is_none() && flight.drop_reason.is_none() {
+            flight.drop_reason = Some(Fate::Gone);
         }
         Some((flight, end.map_or(LinkId::Accepted(0), |end| end.id)))
     }
@@ -183,21 +209,22 @@ impl Connections {
     /// Marks a frame in flight as dropped. It remains in the list of frames in flight until it would have
     /// arrived.
     pub(crate) fn drop_frame(&mut self, frame: u64) -> Result<(), ActError> {
-        let flight = self.flights.get_mut(&frame).filter(|flight| flight.lost.is_none());
+        let flight = self.frames_in_flight.get_mut(&frame).filter(|flight| flight.drop_reason.is_none());
         let flight = flight.ok_or(ActError::NotUnderWay(frame))?;
-        if flight.tag.kind == MessageKind::Hello {
+        if flight.metadata.kind == MessageKind::Hello {
             return Err(ActError::Greeting(frame));
         }
-        flight.lost = Some(Fate::Dropped);
+        flight.drop_reason = Some(Fate::Dropped);
         Ok(())
     }
 
     /// Marks as lost all frames to a crashed host, and the frames from it that were not fully written.
-    pub(crate) fn lose_frames_of(&mut self, node: u32, now: Instant) {
-        let gone =
-            |flight: &&mut Flight| flight.to == node || (flight.from == node && flight.written_at > now);
-        for flight in self.flights.values_mut().filter(gone) {
-            flight.lost.get_or_insert(Fate::Gone);
+    pub(crate) fn lose_frames_of_stopped_node(&mut self, node: u32, now: Instant) {
+        let gone = |flight: &&mut FrameInFlight| {
+            flight.to == node || (flight.from == node && flight.fully_written_at > now)
+        };
+        for flight in self.frames_in_flight.values_mut().filter(gone) {
+            flight.drop_reason.get_or_insert(Fate::Gone);
         }
     }
 }

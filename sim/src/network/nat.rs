@@ -1,7 +1,7 @@
 //! The effect of NAT routers on existing links. `paths` decides which nodes can be dialled.
 
 use super::Connections;
-use crate::queue::Queue;
+use crate::queue::EventQueue;
 use rumormill_core::{Duration, Instant};
 
 /// Time until a link whose mapping was lost is reported as broken. TCP takes about 15 minutes to give up.
@@ -9,24 +9,24 @@ const UNMAPPED_TIMEOUT: Duration = Duration::from_secs(900);
 
 impl Connections {
     /// Puts nodes behind one router, and breaks the links that could no longer be dialled.
-    pub(crate) fn add_site(&mut self, nodes: &[u32], now: Instant, queue: &mut Queue) {
-        self.paths.add_site(nodes);
+    pub(crate) fn put_behind_nat(&mut self, nodes: &[u32], now: Instant, queue: &mut EventQueue) {
+        self.paths.put_behind_nat(nodes);
         for (id, link) in &self.links {
             let [dialler, acceptor] = link.ends;
             if !self.paths.can_dial(dialler.node, acceptor.node) {
-                Self::break_both(*id, now, queue);
+                Self::break_both_ends_at(*id, now, queue);
             }
         }
     }
 
     /// Makes a node's established links to other sites lose all further frames.
-    pub(crate) fn forget_mappings(&mut self, node: u32, now: Instant, queue: &mut Queue) {
+    pub(crate) fn drop_nat_mappings(&mut self, node: u32, now: Instant, queue: &mut EventQueue) {
         for (id, link) in &mut self.links {
             let [dialler, acceptor] = link.ends.map(|end| end.node);
-            let leaves_site = self.paths.site(dialler) != self.paths.site(acceptor);
-            if link.up && leaves_site && [dialler, acceptor].contains(&node) {
-                link.is_unmapped = true;
-                Self::break_both(*id, now + UNMAPPED_TIMEOUT, queue);
+            let leaves_site = self.paths.nat_router_of(dialler) != self.paths.nat_router_of(acceptor);
+            if link.is_established && leaves_site && [dialler, acceptor].contains(&node) {
+                link.has_lost_nat_mapping = true;
+                Self::break_both_ends_at(*id, now + UNMAPPED_TIMEOUT, queue);
             }
         }
     }

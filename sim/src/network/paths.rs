@@ -6,156 +6,156 @@ use rumormill_core::{Duration, hash};
 use std::ops::RangeInclusive;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Paths {
+pub(crate) struct NetworkPaths {
     /// For each node, the number of the partition group that it belongs to. Empty if the network is not
     /// partitioned.
-    groups: Vec<u32>,
+    partition_group_by_node: Vec<u32>,
     /// Pairs of node indices (sender, receiver) for which traffic is blocked in that direction.
-    cuts: Set<(u32, u32)>,
+    directed_cuts: Set<(u32, u32)>,
     /// Latency overrides, keyed by the sorted pair of nodes.
-    latencies: Map<(u32, u32), Latency>,
+    latency_overrides: Map<(u32, u32), Latency>,
     /// Number of nodes in each zone. Nodes are assigned to zones in index order, and any remaining nodes form
     /// one more zone.
-    zones: Vec<u32>,
-    between_zones: Option<Latency>,
+    zone_sizes: Vec<u32>,
+    latency_between_zones: Option<Latency>,
     /// Minimum and maximum latency set by `Act::Distances`. Each pair of nodes gets a constant latency from
     /// this range.
-    distances: Option<RangeInclusive<Duration>>,
+    pair_latency_range: Option<RangeInclusive<Duration>>,
     /// For each node affected by `Act::ReadLate`, the delay with which it reads incoming frames.
-    read_delay: Map<u32, Latency>,
+    read_delay_by_node: Map<u32, Latency>,
     /// For each node affected by `Act::Move`, the latency added to all frames to and from it.
-    extra_latency: Map<u32, Duration>,
+    extra_latency_by_node: Map<u32, Duration>,
     /// For each node behind NAT, the number of its router.
-    sites: Map<u32, u32>,
-    routers: u32,
+    nat_router_by_node: Map<u32, u32>,
+    nat_router_count: u32,
 }
 
-impl Paths {
+impl NetworkPaths {
     pub(crate) fn is_cut(&self, from: u32, to: u32) -> bool {
-        let group = |node: u32| self.groups.get(node as usize);
-        group(from) != group(to) || self.cuts.contains(&(from, to))
+        let group = |node: u32| self.partition_group_by_node.get(node as usize);
+        group(from) != group(to) || self.directed_cuts.contains(&(from, to))
     }
 
     /// Returns the number of the NAT router that a node is behind.
-    pub(crate) fn site(&self, node: u32) -> Option<u32> {
-        self.sites.get(&node).copied()
+    pub(crate) fn nat_router_of(&self, node: u32) -> Option<u32> {
+        self.nat_router_by_node.get(&node).copied()
     }
 
     /// Returns `false` if a NAT router drops connection requests from one node to the other.
     pub(crate) fn can_dial(&self, from: u32, to: u32) -> bool {
-        self.site(to).is_none() || self.site(to) == self.site(from)
+        self.nat_router_of(to).is_none() || self.nat_router_of(to) == self.nat_router_of(from)
     }
 
-    pub(super) fn add_site(&mut self, nodes: &[u32]) {
-        self.routers += 1;
+    pub(super) fn put_behind_nat(&mut self, nodes: &[u32]) {
+        self.nat_router_count += 1;
         for node in nodes {
-            self.sites.insert(*node, self.routers);
+            self.nat_router_by_node.insert(*node, self.nat_router_count);
         }
     }
 
-    pub(crate) fn make_public(&mut self, node: u32) {
-        self.sites.remove(&node);
+    pub(crate) fn remove_from_nat(&mut self, node: u32) {
+        self.nat_router_by_node.remove(&node);
     }
 
     pub(crate) fn has_cuts(&self) -> bool {
-        !self.cuts.is_empty() || !self.groups.is_empty()
+        !self.directed_cuts.is_empty() || !self.partition_group_by_node.is_empty()
     }
 
     /// Returns the sorted pairs (sender, receiver) for which traffic was cut individually. Pairs that are
     /// separated only by a partition are not included.
-    pub(crate) fn cuts(&self) -> impl Iterator<Item = (u32, u32)> {
-        self.cuts.iter().copied()
+    pub(crate) fn directed_cuts(&self) -> impl Iterator<Item = (u32, u32)> {
+        self.directed_cuts.iter().copied()
     }
 
     /// Returns the latency overrides, with the lower node index first.
-    pub(crate) fn delayed(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
-        self.latencies.iter().map(|(&(a, b), latency)| (a, b, *latency))
+    pub(crate) fn latency_overrides(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
+        self.latency_overrides.iter().map(|(&(a, b), latency)| (a, b, *latency))
     }
 
     /// Returns the latency between two nodes if it differs from the network's default.
-    pub(super) fn latency(&self, a: u32, b: u32) -> Option<Latency> {
+    pub(super) fn non_default_latency(&self, a: u32, b: u32) -> Option<Latency> {
         let link = (a.min(b), a.max(b));
-        if let Some(latency) = self.latencies.get(&link) {
+        if let Some(latency) = self.latency_overrides.get(&link) {
             return Some(*latency);
         }
-        if self.between_zones.is_some() && self.zone(a) != self.zone(b) {
-            return self.between_zones;
+        if self.latency_between_zones.is_some() && self.zone_of(a) != self.zone_of(b) {
+            return self.latency_between_zones;
         }
-        let (min, max) = self.distances.clone()?.into_inner();
+        let (min, max) = self.pair_latency_range.clone()?.into_inner();
         let span = max.as_micros() - min.as_micros() + 1;
         let drawn = hash::part("distance", &[u64::from(link.0), u64::from(link.1)]) % span;
         Some(Latency::Fixed(min + Duration::from_micros(drawn)))
     }
 
     /// Returns the zone of a node, or `None` if there are no zones.
-    pub(crate) fn zone(&self, node: u32) -> Option<usize> {
+    pub(crate) fn zone_of(&self, node: u32) -> Option<usize> {
         let mut first = 0;
-        let ends = self.zones.iter().map(|size| {
+        let ends = self.zone_sizes.iter().map(|size| {
             first += size;
             first
         });
-        (!self.zones.is_empty()).then(|| ends.take_while(|end| *end <= node).count())
+        (!self.zone_sizes.is_empty()).then(|| ends.take_while(|end| *end <= node).count())
     }
 
     pub(crate) fn set_zones(&mut self, sizes: &[u32], latency: Latency) {
-        self.zones = sizes.to_vec();
-        self.between_zones = Some(latency);
+        self.zone_sizes = sizes.to_vec();
+        self.latency_between_zones = Some(latency);
     }
 
-    pub(crate) fn set_distances(&mut self, min: Duration, max: Duration) {
-        self.distances = Some(min..=max);
+    pub(crate) fn set_pair_latency_range(&mut self, min: Duration, max: Duration) {
+        self.pair_latency_range = Some(min..=max);
     }
 
     pub(crate) fn set_extra_latency(&mut self, node: u32, by: Duration) {
-        self.extra_latency.insert(node, by);
+        self.extra_latency_by_node.insert(node, by);
     }
 
     /// Returns the additional latency of frames to and from a node.
     pub(super) fn extra_latency(&self, node: u32) -> Duration {
-        self.extra_latency.get(&node).copied().unwrap_or_default()
+        self.extra_latency_by_node.get(&node).copied().unwrap_or_default()
     }
 
     /// Returns the delay with which a node reads incoming frames, if it has one.
     pub(super) fn read_delay(&self, node: u32) -> Option<Latency> {
-        self.read_delay.get(&node).copied()
+        self.read_delay_by_node.get(&node).copied()
     }
 
-    pub(super) fn read_late(&mut self, node: u32, by: Option<Latency>) {
+    pub(super) fn set_read_delay(&mut self, node: u32, by: Option<Latency>) {
         match by {
-            Some(by) => self.read_delay.insert(node, by),
-            None => self.read_delay.remove(&node),
+            Some(by) => self.read_delay_by_node.insert(node, by),
+            None => self.read_delay_by_node.remove(&node),
         };
     }
 
     pub(super) fn partition(&mut self, groups: &[Vec<u32>], nodes: u32) {
-        self.groups = vec![groups.len() as u32; nodes as usize];
+        self.partition_group_by_node = vec![groups.len() as u32; nodes as usize];
         for (number, group) in (0..).zip(groups) {
             for &node in group {
-                self.groups[node as usize] = number;
+                self.partition_group_by_node[node as usize] = number;
             }
         }
     }
 
-    pub(super) fn cut(&mut self, from: u32, to: u32) {
-        self.cuts.insert((from, to));
+    pub(super) fn cut_one_way(&mut self, from: u32, to: u32) {
+        self.directed_cuts.insert((from, to));
     }
 
     /// Removes the cuts between two nodes. A partition is unaffected.
-    pub(super) fn restore(&mut self, a: u32, b: u32) {
-        self.cuts.remove(&(a, b));
-        self.cuts.remove(&(b, a));
+    pub(super) fn restore_path(&mut self, a: u32, b: u32) {
+        self.directed_cuts.remove(&(a, b));
+        self.directed_cuts.remove(&(b, a));
     }
 
-    pub(super) fn heal(&mut self) {
-        self.groups.clear();
-        self.cuts.clear();
+    pub(super) fn restore_all_paths(&mut self) {
+        self.partition_group_by_node.clear();
+        self.directed_cuts.clear();
     }
 
-    pub(super) fn delay(&mut self, a: u32, b: u32, latency: Option<Latency>) {
+    pub(super) fn set_latency_override(&mut self, a: u32, b: u32, latency: Option<Latency>) {
         let link = (a.min(b), a.max(b));
         match latency {
-            Some(latency) => self.latencies.insert(link, latency),
-            None => self.latencies.remove(&link),
+            Some(latency) => self.latency_overrides.insert(link, latency),
+            None => self.latency_overrides.remove(&link),
         };
     }
 }

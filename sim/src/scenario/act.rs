@@ -290,7 +290,7 @@ impl Act {
     /// Validates the action for a cluster of `nodes` nodes. Conditions that depend on the state of a run,
     /// such as whether a node is running, are checked when the action is applied.
     pub fn check(&self, nodes: u32) -> Result<(), ScenarioError> {
-        self.nodes().into_iter().try_for_each(|node| {
+        self.referenced_nodes().into_iter().try_for_each(|node| {
             let last = nodes.saturating_sub(1);
             if node < nodes { Ok(()) } else { Err(ScenarioError::NoSuchNode { node, last }) }
         })?;
@@ -315,9 +315,9 @@ impl Act {
                 let twice = groups.iter().flatten().find(twice);
                 twice.map_or(Ok(()), |node| Err(ScenarioError::TwiceInPartition(*node)))
             }
-            Self::CutLink { a, b } | Self::CutOneWay { from: a, to: b } => check_link(*a, *b),
+            Self::CutLink { a, b } | Self::CutOneWay { from: a, to: b } => check_link_ends_differ(*a, *b),
             Self::DelayLink { a, b, latency } => {
-                check_link(*a, *b)?;
+                check_link_ends_differ(*a, *b)?;
                 check_latency(*latency)
             }
             Self::Move { away_us, .. } => {
@@ -329,10 +329,10 @@ impl Act {
                 check_latency(Some(Latency::Uniform { min_us: *min_us, max_us: *max_us }))
             }
             Self::Flap { a, b, up_us, down_us, .. } => {
-                check_link(*a, *b)?;
-                check_turns(*up_us, *down_us)
+                check_link_ends_differ(*a, *b)?;
+                check_up_and_down_times(*up_us, *down_us)
             }
-            Self::Churn { up_us, down_us, .. } => check_turns(*up_us, *down_us),
+            Self::Churn { up_us, down_us, .. } => check_up_and_down_times(*up_us, *down_us),
             Self::Tune(tuning) => tuning.check().map_err(ScenarioError::Tuning),
             Self::Network(network) => network.check(),
             Self::Publish { service, health, reason, ttl_ms, .. } => {
@@ -344,7 +344,7 @@ impl Act {
     }
 
     /// Returns the nodes that the action refers to.
-    fn nodes(&self) -> Vec<u32> {
+    fn referenced_nodes(&self) -> Vec<u32> {
         let mut named = Vec::new();
         self.clone().for_each_node(|node| named.push(*node));
         named
@@ -417,10 +417,10 @@ fn check_key(key: &str) -> Result<(), ScenarioError> {
     Key::new(key).map(drop).map_err(ScenarioError::Key)
 }
 
-fn check_link(a: u32, b: u32) -> Result<(), ScenarioError> {
+fn check_link_ends_differ(a: u32, b: u32) -> Result<(), ScenarioError> {
     if a == b { Err(ScenarioError::LinkToItself(a)) } else { Ok(()) }
 }
 
-fn check_turns(up_us: Duration, down_us: Duration) -> Result<(), ScenarioError> {
+fn check_up_and_down_times(up_us: Duration, down_us: Duration) -> Result<(), ScenarioError> {
     if up_us.min(down_us) < TURN_MIN { Err(ScenarioError::Turn) } else { Ok(()) }
 }

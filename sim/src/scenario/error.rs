@@ -80,7 +80,7 @@ pub enum ScenarioError {
 
 impl ScenarioError {
     /// Creates the error for a rollout step that is invalid or was refused.
-    pub(crate) fn rollout(message: &'static str) -> Self {
+    pub(crate) fn from_rollout_message(message: &'static str) -> Self {
         Self::Latency(message)
     }
 }

@@ -91,7 +91,7 @@ impl ExtendedScenario {
     }
 
     /// Returns the duration of the slowest consumer's command.
-    pub(crate) fn longest_command(&self) -> Duration {
+    pub(crate) fn consumer_command_duration_max(&self) -> Duration {
         let durations = self.rollout_steps().filter_map(|step| match step {
             RolloutStep::Deploy { command_us, .. } => Some(*command_us),
             _ => None,
@@ -130,11 +130,11 @@ impl<'de> Deserialize<'de> for ExtendedScenario {
 impl Condition {
     /// Validates the condition for a cluster of `nodes` nodes.
     pub fn check(&self, nodes: u32) -> Result<(), ScenarioError> {
-        if let Some(&node) = self.nodes().iter().find(|node| **node >= nodes) {
+        if let Some(&node) = self.referenced_nodes().iter().find(|node| **node >= nodes) {
             return Err(ScenarioError::NoSuchNode { node, last: nodes.saturating_sub(1) });
         }
         if let Self::Rollout(step) = self {
-            step.check()?;
+            step.validate()?;
         }
         if let Self::SharedCpu { message_us, handshake_us } = *self {
             let longest = message_us.max(handshake_us);
@@ -146,11 +146,11 @@ impl Condition {
     }
 
     /// Returns the nodes that the condition names.
-    fn nodes(&self) -> &[u32] {
+    fn referenced_nodes(&self) -> &[u32] {
         match self {
             Self::SharedCpu { .. } => &[],
             Self::Nat { nodes } => nodes,
-            Self::Rollout(step) => step.nodes(),
+            Self::Rollout(step) => step.referenced_nodes(),
             Self::Public { node } | Self::ForgetMappings { node } | Self::OutboundOnly { node } => {
                 std::slice::from_ref(node)
             }

@@ -175,11 +175,11 @@ impl Scenario {
 
     /// Returns the initial address of a node.
     pub fn address(&self, index: u32) -> Address {
-        self.moved_address(index, 0)
+        self.address_after_moves(index, 0)
     }
 
     /// Returns the address of a node after `moves` restarts at a new address.
-    pub(crate) fn moved_address(&self, index: u32, moves: u32) -> Address {
+    pub(crate) fn address_after_moves(&self, index: u32, moves: u32) -> Address {
         let host = self.host_name(index);
         let url = match moves {
             0 => format!("ws://{host}.sim/gossip"),

@@ -154,7 +154,7 @@ impl Defect {
 }
 
 impl RolloutStep {
-    pub(super) fn check(&self) -> Result<(), ScenarioError> {
+    pub(super) fn validate(&self) -> Result<(), ScenarioError> {
         match self {
             Self::Deploy { key, command_us, check_us, .. } => {
                 Key::new(key).map_err(ScenarioError::Key)?;
@@ -162,19 +162,21 @@ impl RolloutStep {
                     return Err(ScenarioError::Slow(*command_us));
                 }
                 if !(CHECK_INTERVAL_MIN..=SLOW_MAX).contains(check_us) {
-                    return Err(ScenarioError::rollout("the check interval must be 100 ms to 60 s"));
+                    return Err(ScenarioError::from_rollout_message(
+                        "the check interval must be 100 ms to 60 s",
+                    ));
                 }
             }
             Self::Start { key, value, waves, soak_us, deadline_us, .. } => {
                 Key::new(key).map_err(ScenarioError::Key)?;
                 Value::json(value).map_err(ScenarioError::Value)?;
                 if waves.parse::<Waves>().is_err() {
-                    return Err(ScenarioError::rollout(
+                    return Err(ScenarioError::from_rollout_message(
                         "the waves must be a list of sizes, such as 1,10%,100%",
                     ));
                 }
                 if deadline_us <= soak_us || *deadline_us > DEADLINE_MAX {
-                    return Err(ScenarioError::rollout(
+                    return Err(ScenarioError::from_rollout_message(
                         "the deadline must exceed the soak, and be at most 7 days",
                     ));
                 }
@@ -188,7 +190,7 @@ impl RolloutStep {
     }
 
     /// Returns the nodes that the step names.
-    pub(super) fn nodes(&self) -> &[u32] {
+    pub(super) fn referenced_nodes(&self) -> &[u32] {
         match self {
             Self::Deploy { nodes, .. } | Self::Defect(Defect { nodes, .. }) => nodes,
             Self::Start { node, .. }

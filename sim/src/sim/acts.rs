@@ -73,14 +73,14 @@ pub enum ActError {
 
 impl Sim {
     /// Executes a validated action.
-    pub(super) fn perform(&mut self, act: &Act) -> Result<(), ActError> {
+    pub(super) fn execute_act(&mut self, act: &Act) -> Result<(), ActError> {
         if let Some((node, key)) = act.write_target() {
-            return self.write(node, key, act);
+            return self.execute_client_write(node, key, act);
         }
         match act {
             Act::Crash { node } => self.crash(*node),
             Act::Restart { node, data, moved } => self.restart(*node, *data, *moved),
-            Act::PowerCut { node } => self.cut_power(*node),
+            Act::PowerCut { node } => self.crash_by_power_cut(*node),
             Act::Backup { node } => {
                 let host = &mut self.hosts[*node];
                 host.backup = Some(host.copy_disk().ok_or(ActError::NotUp(*node))?);
@@ -91,7 +91,7 @@ impl Sim {
                 if host.engine.is_some() {
                     return Err(ActError::Up(*node));
                 }
-                host.disk = host.backup.clone();
+                host.disk_at_stop = host.backup.clone();
                 host.is_from_backup = true;
                 Ok(())
             }
@@ -113,7 +113,7 @@ impl Sim {
                 if was_there { Ok(()) } else { Err(ActError::NoSuchService(service.clone(), *node)) }
             }
             _ => {
-                self.change_environment(act);
+                self.execute_environment_act(act);
                 Ok(())
             }
         }
@@ -125,15 +125,15 @@ impl Sim {
         node: u32,
         what: impl FnOnce(&mut Engine<Store>, Instant) -> T,
     ) -> Result<T, ActError> {
-        let now = self.hosts[node].clock.now(self.now);
+        let now = self.hosts[node].clock.process_time_at(self.now);
         let answer = what(self.engine_mut(node)?, now);
-        self.drive(node);
+        self.execute_engine_outputs(node);
         Ok(answer)
     }
 
     /// Sets the zone tag of a running node.
     fn set_zone_tag(&mut self, node: u32) {
-        if let Some(zone) = self.connections.paths.zone(node) {
+        if let Some(zone) = self.connections.paths.zone_of(node) {
             let tags = Tags::from([(ZONE_TAG.into(), format!("z{zone}"))]);
             // Ignore the error for a stopped node, which sets its zone tag when it restarts.
             let _ = self.with_engine(node, |engine, now| engine.set_tags(tags, now));
@@ -141,23 +141,25 @@ impl Sim {
     }
 
     /// Executes an action that changes only the environment of the nodes, and therefore cannot fail.
-    fn change_environment(&mut self, act: &Act) {
+    fn execute_environment_act(&mut self, act: &Act) {
         match act {
             Act::Slow { node, delay_us } => self.set_input_delay(*node, *delay_us),
             Act::Move { node, away_us } => self.connections.paths.set_extra_latency(*node, *away_us),
-            Act::ReadLate { node, by } => self.connections.read_late(*node, *by),
-            Act::Clock { node, skew_us } => self.set_clock(*node, *skew_us),
-            Act::Drift { node, ppm } => self.drift(*node, *ppm),
-            Act::DelayLink { a, b, latency } => self.connections.delay(*a, *b, *latency),
+            Act::ReadLate { node, by } => self.connections.set_read_delay(*node, *by),
+            Act::Clock { node, skew_us } => self.set_clock_offset(*node, *skew_us),
+            Act::Drift { node, ppm } => self.set_clock_drift(*node, *ppm),
+            Act::DelayLink { a, b, latency } => self.connections.set_latency_override(*a, *b, *latency),
             Act::Zones { sizes, latency } => {
                 self.connections.paths.set_zones(sizes, *latency);
                 (0..self.scenario.nodes).for_each(|node| self.set_zone_tag(node));
             }
-            Act::Distances { min_us, max_us } => self.connections.paths.set_distances(*min_us, *max_us),
+            Act::Distances { min_us, max_us } => {
+                self.connections.paths.set_pair_latency_range(*min_us, *max_us)
+            }
             Act::Flap { .. } | Act::Churn { .. } => self.start_flapping(act),
             Act::Heal => {
-                self.flap_schedules.stop_flapping();
-                self.connections.heal(self.now, &mut self.queue);
+                self.flap_schedules.remove_link_schedules();
+                self.connections.restore_all_paths(self.now, &mut self.queue);
                 self.tracer.record(self.now, None, TraceEvent::Healed);
             }
             Act::Tune(tuning) => {
@@ -165,22 +167,22 @@ impl Sim {
                 (0..self.scenario.nodes).for_each(|node| self.tune_after_queued_input(node, *tuning));
             }
             Act::Network(network) => self.connections.network = *network,
-            _ => self.cut(act),
+            _ => self.cut_paths(act),
         }
     }
 
     /// Starts a node. The first start follows the scenario's `Start` mode. On later starts the node joins
     /// through seeds, with the data in `saved_disk` or an empty store.
-    pub(super) fn start(&mut self, node: u32, saved_disk: Option<Disk>) {
+    pub(super) fn start_node(&mut self, node: u32, saved_disk: Option<Disk>) {
         let first = self.hosts[node].generation == Generation(0);
         let members = if first && self.scenario.start == Start::Known {
-            self.known.clone()
+            self.initial_members.clone()
         } else {
             Members::default()
         };
         self.hosts[node].generation.0 += 1;
         let recovered = saved_disk.is_some();
-        let mut store = self.open_disk(node, saved_disk);
+        let mut store = self.recover_store_from_disk(node, saved_disk);
         // Configure seed nodes even if the node has recovered its data. `seed_nodes` lists the exceptions.
         let join: Vec<Address> =
             self.seed_nodes(node).into_iter().map(|other| self.hosts[other].address.clone()).collect();
@@ -197,9 +199,9 @@ impl Sim {
             ..EngineConfig::new(CLUSTER, host.id.clone())
         };
         let seed = hash::part("engine", &[self.scenario.seed, u64::from(node), generation.0]);
-        host.clock.start();
-        let now = host.clock.now(self.now);
-        if !(config.join.is_empty() && host.contacts.is_empty()) {
+        host.clock.reset_process_clock();
+        let now = host.clock.process_time_at(self.now);
+        if !(config.join.is_empty() && host.saved_peer_addresses.is_empty()) {
             store.doubt_ends(now);
         }
         let engine = if host.is_outbound_only {
@@ -209,55 +211,55 @@ impl Sim {
         };
         let mut engine = engine.expect("the scenario was validated");
         engine.set_zone_tag(ZONE_TAG);
-        engine.rejoin(host.contacts.clone(), now);
+        engine.rejoin(host.saved_peer_addresses.clone(), now);
         if recovered {
-            for watch in &mut self.watches {
-                watch.recover(node, &engine, self.now);
+            for watch in &mut self.tracked_writes {
+                watch.on_node_recovered(node, &engine, self.now);
             }
         }
         host.engine = Some(engine);
         host.started_at = now;
         self.on_node_started(node);
-        self.record(
+        self.record_trace_event(
             node,
             match recovered {
                 true => TraceEvent::Recovered { generation },
                 false => TraceEvent::Started { generation },
             },
         );
-        self.drive(node);
+        self.execute_engine_outputs(node);
         self.set_zone_tag(node);
     }
 
     /// Recovers a node's store from its disk, under a new writer identity.
-    fn open_disk(&mut self, node: u32, saved_disk: Option<Disk>) -> Store {
+    fn recover_store_from_disk(&mut self, node: u32, saved_disk: Option<Disk>) -> Store {
         let limits = self.scenario.limits;
-        let storage = self.storage;
+        let storage = self.disk_recovery;
         let host = &mut self.hosts[node];
         let writer = Writer { node: host.id.clone(), generation: host.generation };
-        host.committed_store = None;
+        host.committed_store_at_power_cut = None;
         let is_new = saved_disk.is_none() || host.is_from_backup;
         let found = match (saved_disk, storage) {
             (Some(Disk::Journal(journal)), Some(storage)) => {
                 let found = storage(&journal, writer.clone(), limits);
                 let keeps = journal.power_failed && !found.is_lost;
-                host.committed_store = keeps.then(|| journal.committed_store(writer, limits));
+                host.committed_store_at_power_cut = keeps.then(|| journal.committed_store(writer, limits));
                 found
             }
             (Some(Disk::Whole(bytes, contacts)), _) => {
                 let store = Store::decode(&bytes, writer, limits).expect("a store can decode its own data");
-                Found { contacts, ..Found::new(store) }
+                Found { contacts, ..Found::from_recovered_store(store) }
             }
-            _ => Found::new(Store::with_limits(writer, limits)),
+            _ => Found::from_recovered_store(Store::with_limits(writer, limits)),
         };
         if is_new || found.is_lost {
-            host.data_since = host.generation;
+            host.data_kept_since = host.generation;
         }
         let store = found.store.clone();
-        host.contacts.clone_from(&found.contacts);
+        host.saved_peer_addresses.clone_from(&found.contacts);
         if storage.is_some() {
             let seed = [self.scenario.seed, u64::from(node), host.generation.0];
-            host.journal = Some(Journal::new(hash::part("disk", &seed), found, self.now));
+            host.disk_journal = Some(Journal::new(hash::part("disk", &seed), found, self.now));
         }
         store
     }
@@ -267,27 +269,27 @@ impl Sim {
         if host.engine.is_some() {
             return Err(ActError::Up(node));
         }
-        let disk = host.disk.take();
+        let disk = host.disk_at_stop.take();
         let saved_disk = if data { disk } else { None };
         if moved {
-            host.address_changes += 1;
-            host.address = self.scenario.moved_address(node, host.address_changes);
+            host.address_change_count += 1;
+            host.address = self.scenario.address_after_moves(node, host.address_change_count);
         }
-        self.start(node, saved_disk);
+        self.start_node(node, saved_disk);
         Ok(())
     }
 
     /// Stops a node and resets its remaining links.
-    pub(super) fn stop(&mut self, node: u32) {
-        let ends = self.hosts[node].stop();
-        self.connections.lose_frames_of(node, self.now);
+    pub(super) fn stop_node(&mut self, node: u32) {
+        let ends = self.hosts[node].stop_and_take_link_ends();
+        self.connections.lose_frames_of_stopped_node(node, self.now);
         for end in ends {
             self.connections.close_end(end, None, self.now, &mut self.queue);
         }
-        self.empty_inbox(node);
+        self.discard_queued_inputs(node);
         self.on_node_stopped(node);
-        for watch in &mut self.watches {
-            watch.forget(node);
+        for watch in &mut self.tracked_writes {
+            watch.on_node_stopped(node);
         }
     }
 
@@ -295,80 +297,87 @@ impl Sim {
         if self.hosts[node].engine.is_none() {
             return Err(ActError::NotUp(node));
         }
-        self.record(node, TraceEvent::Crashed);
-        self.stop(node);
+        self.record_trace_event(node, TraceEvent::Crashed);
+        self.stop_node(node);
         Ok(())
     }
 
-    fn cut_power(&mut self, node: u32) -> Result<(), ActError> {
+    fn crash_by_power_cut(&mut self, node: u32) -> Result<(), ActError> {
         match &self.hosts[node] {
             Host { engine: None, .. } => Err(ActError::NotUp(node)),
-            Host { journal: None, .. } => Err(ActError::NoDisks),
+            Host { disk_journal: None, .. } => Err(ActError::NoDisks),
             _ => {
-                self.cut_power_supply(node);
+                self.power_off_disk_and_service(node);
                 self.crash(node)
             }
         }
     }
 
     /// Stops the disk and the service of a machine, as far as they are simulated. The caller stops the node.
-    pub(super) fn cut_power_supply(&mut self, node: u32) {
-        if let Host { engine: Some(engine), journal: Some(journal), .. } = &mut self.hosts[node] {
+    pub(super) fn power_off_disk_and_service(&mut self, node: u32) {
+        if let Host { engine: Some(engine), disk_journal: Some(journal), .. } = &mut self.hosts[node] {
             journal.record_power_failure(engine, self.now);
         }
         self.power_off_machine(node);
     }
 
-    fn write(&mut self, node: u32, key: &str, act: &Act) -> Result<(), ActError> {
+    fn execute_client_write(&mut self, node: u32, key: &str, act: &Act) -> Result<(), ActError> {
         let key = Key::new(key).map_err(ScenarioError::Key)?;
-        let now = self.hosts[node].clock.now(self.now);
+        let now = self.hosts[node].clock.process_time_at(self.now);
         let engine = self.engine_mut(node)?;
         let before = engine.state().sequence();
-        let what = write(engine, &key, act, now)?;
+        let what = write_and_describe(engine, &key, act, now)?;
         let wrote = engine.state().sequence() != before;
-        self.record(node, TraceEvent::Wrote { key: key.clone(), what });
+        self.record_trace_event(node, TraceEvent::Wrote { key: key.clone(), what });
         if let (true, Some(engine)) = (wrote, &self.hosts[node].engine) {
-            self.writes += 1;
-            let watch = Watch::new(self.writes, key.as_str(), node, engine, self.now, self.scenario.nodes);
-            self.watches.push_back(watch);
-            self.drop_old_watches();
+            self.write_count += 1;
+            let watch = Watch::for_latest_write(
+                self.write_count,
+                key.as_str(),
+                node,
+                engine,
+                self.now,
+                self.scenario.nodes,
+            );
+            self.tracked_writes.push_back(watch);
+            self.trim_tracked_writes();
             self.record_client_write(node, &key);
         }
-        self.drive(node);
+        self.execute_engine_outputs(node);
         Ok(())
     }
 
-    pub(super) fn drop_old_watches(&mut self) {
-        let surplus = self.watches.len().saturating_sub(self.watches_max as usize);
-        self.watches.drain(..surplus);
+    pub(super) fn trim_tracked_writes(&mut self) {
+        let surplus = self.tracked_writes.len().saturating_sub(self.tracked_writes_max as usize);
+        self.tracked_writes.drain(..surplus);
     }
 
-    pub(super) fn tune(&mut self, node: u32, tuning: Tuning) {
+    pub(super) fn apply_tuning(&mut self, node: u32, tuning: Tuning) {
         let host = &mut self.hosts[node];
         if let Some(engine) = &mut host.engine {
-            let now = host.clock.now(self.now);
+            let now = host.clock.process_time_at(self.now);
             engine.tune(tuning, now).expect("the settings were validated");
-            self.drive(node);
+            self.execute_engine_outputs(node);
         }
     }
 
-    pub(super) fn cut(&mut self, act: &Act) {
-        self.connections.cut(act, self.scenario.nodes, self.now, &mut self.queue);
-        self.record_cut(act);
+    pub(super) fn cut_paths(&mut self, act: &Act) {
+        self.connections.cut_paths(act, self.scenario.nodes, self.now, &mut self.queue);
+        self.trace_cut_paths(act);
     }
 
-    fn record_cut(&mut self, act: &Act) {
+    fn trace_cut_paths(&mut self, act: &Act) {
         let names = |nodes: &[u32]| -> Box<[NodeId]> {
             nodes.iter().map(|&node| self.hosts[node].id.clone()).collect()
         };
         match act {
             Act::CutLink { a, b } => {
                 let others = names(&[*b]);
-                self.record(*a, TraceEvent::Cut(others));
+                self.record_trace_event(*a, TraceEvent::Cut(others));
             }
             Act::CutOneWay { from, to } => {
                 let to = self.hosts[*to].id.clone();
-                self.record(*from, TraceEvent::CutOneWay(to));
+                self.record_trace_event(*from, TraceEvent::CutOneWay(to));
             }
             Act::Partition { groups } => {
                 let groups: Vec<_> = groups.iter().map(|group| names(group)).collect();
@@ -382,7 +391,7 @@ impl Sim {
 
     /// Returns the engine of a node that can serve clients, or an error if the node is stopped or paused.
     pub(super) fn engine_mut(&mut self, node: u32) -> Result<&mut Engine<Store>, ActError> {
-        self.hosts[node].commit_if_due(self.now);
+        self.hosts[node].commit_to_disk_if_due(self.now);
         match &mut self.hosts[node] {
             Host { paused: true, .. } => Err(ActError::Paused(node)),
             Host { engine, .. } => engine.as_mut().ok_or(ActError::NotUp(node)),
@@ -397,7 +406,7 @@ impl Sim {
         if self.is_outbound_only(node) {
             return others.take(SEEDS as usize).collect();
         }
-        if self.storage.is_some() && !self.hosts[node].contacts.is_empty() {
+        if self.disk_recovery.is_some() && !self.hosts[node].saved_peer_addresses.is_empty() {
             return Vec::new();
         }
         let is_first = self.hosts[node].generation == Generation(1);
@@ -413,17 +422,17 @@ impl Sim {
 
     /// Returns `true` if the running nodes fall into groups that cannot find each other through member lists,
     /// seed nodes or saved peer addresses. Such a cluster cannot merge without an operator.
-    pub(crate) fn is_disconnected(&self) -> bool {
+    pub(crate) fn has_mutually_unknown_groups(&self) -> bool {
         !self.is_connected_by(|one, other| {
             lists_member(one, other)
                 || self.seed_nodes(one.index).contains(&other.index)
-                || self.hosts[one.index].contacts.contains(&self.hosts[other.index].address)
+                || self.hosts[one.index].saved_peer_addresses.contains(&self.hosts[other.index].address)
         })
     }
 
     /// Returns `true` if the running nodes form a connected graph. Two nodes are adjacent if each lists the
     /// other and has not marked it as down.
-    pub(crate) fn are_members_connected(&self) -> bool {
+    pub(crate) fn is_membership_graph_connected(&self) -> bool {
         let counts_on = |one: &NodeView<'_>, other: &NodeView<'_>| {
             let status = one.engine.and_then(|engine| engine.members().status(other.id));
             status.is_some_and(|status| status != rumormill_core::Status::Down)
@@ -447,7 +456,12 @@ fn lists_member(one: &NodeView<'_>, other: &NodeView<'_>) -> bool {
 }
 
 /// Performs a write on an engine and returns its description for the trace.
-fn write(engine: &mut Engine<Store>, key: &Key, act: &Act, now: Instant) -> Result<String, ActError> {
+fn write_and_describe(
+    engine: &mut Engine<Store>,
+    key: &Key,
+    act: &Act,
+    now: Instant,
+) -> Result<String, ActError> {
     let json = |value| Value::json(value).map_err(ScenarioError::Value);
     Ok(match act {
         Act::Set { value, .. } => {

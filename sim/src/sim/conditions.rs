@@ -20,7 +20,7 @@ impl Sim {
     /// Returns an error if the condition is invalid, or if a node refuses a rollout step. It then has no effect.
     pub fn apply_condition(&mut self, condition: Condition) -> Result<(), ScenarioError> {
         condition.check(self.nodes())?;
-        self.finish_instant();
+        self.handle_events_due_now();
         self.execute_condition(&condition)?;
         self.totals.events += 1;
         self.drop_stale_timers();
@@ -40,7 +40,7 @@ impl Sim {
 
     /// Returns `true` if the node is behind a NAT router.
     pub fn is_behind_nat(&self, node: u32) -> bool {
-        self.connections.paths.site(node).is_some()
+        self.connections.paths.nat_router_of(node).is_some()
     }
 
     /// Returns `true` if the node is outbound-only.
@@ -55,7 +55,7 @@ impl Sim {
             let is_connected = if self.is_outbound_only(node) {
                 self.seed_nodes(node)
                     .into_iter()
-                    .any(|seed| self.node(seed).up && self.hosts[seed].address_changes == 0)
+                    .any(|seed| self.node(seed).up && self.hosts[seed].address_change_count == 0)
             } else {
                 !self.is_behind_nat(node)
             };
@@ -66,11 +66,13 @@ impl Sim {
     pub(super) fn execute_condition(&mut self, condition: &Condition) -> Result<(), ScenarioError> {
         match *condition {
             Condition::Rollout(ref step) => self.execute_rollout_step(step)?,
-            Condition::SharedCpu { message_us, handshake_us } => self.share_cpu(message_us, handshake_us),
-            Condition::Nat { ref nodes } => self.connections.add_site(nodes, self.now, &mut self.queue),
-            Condition::Public { node } => self.connections.paths.make_public(node),
+            Condition::SharedCpu { message_us, handshake_us } => {
+                self.set_shared_cpu_costs(message_us, handshake_us)
+            }
+            Condition::Nat { ref nodes } => self.connections.put_behind_nat(nodes, self.now, &mut self.queue),
+            Condition::Public { node } => self.connections.paths.remove_from_nat(node),
             Condition::ForgetMappings { node } => {
-                self.connections.forget_mappings(node, self.now, &mut self.queue)
+                self.connections.drop_nat_mappings(node, self.now, &mut self.queue)
             }
             Condition::OutboundOnly { node } => {
                 self.hosts[node].is_outbound_only = true;

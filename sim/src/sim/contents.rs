@@ -27,12 +27,12 @@ impl Sim {
     /// Returns `None` unless the frame is still in flight, or its contents were retained after arrival (see
     /// `keep_landed`).
     pub fn contents(&self, id: u64) -> Option<Vec<Carried>> {
-        let deltas = self.deltas(id)?;
+        let deltas = self.decode_frame_delta(id)?;
         let carried = |(writer, sequence, place, content): (&Writer, u32, &Place, &Content)| Carried {
             writer: writer.clone(),
             sequence,
             key: place.key().to_owned(),
-            what: describe(place, content),
+            what: describe_write(place, content),
         };
         Some(deltas.iter().flat_map(Delta::writes).map(carried).collect())
     }
@@ -42,15 +42,15 @@ impl Sim {
     pub fn carries(&self, id: u64, watch: &Watch) -> bool {
         let Some(place) = &watch.place else { return false };
         let covers = |delta: &Delta| delta.covers(&watch.writer, watch.sequence, place);
-        self.deltas(id).is_some_and(|deltas| deltas.iter().any(covers))
+        self.decode_frame_delta(id).is_some_and(|deltas| deltas.iter().any(covers))
     }
 
-    fn deltas(&self, id: u64) -> Option<Option<Delta>> {
-        let (kind, frame) = match self.connections.flight(id) {
-            Some(flight) => (flight.tag.kind, Some(&flight.frame)),
+    fn decode_frame_delta(&self, id: u64) -> Option<Option<Delta>> {
+        let (kind, frame) = match self.connections.frame_in_flight(id) {
+            Some(flight) => (flight.metadata.kind, Some(&flight.frame)),
             None => {
-                let landed = self.landed.iter().rev().find(|landed| landed.flight.id == id)?;
-                (landed.flight.kind, landed.frame.as_ref())
+                let landed = self.retained_frames.iter().rev().find(|landed| landed.metadata.id == id)?;
+                (landed.metadata.kind, landed.payload.as_ref())
             }
         };
         if !kind.is_payload() {
@@ -65,7 +65,7 @@ impl Sim {
     }
 }
 
-fn describe(place: &Place, content: &Content) -> String {
+fn describe_write(place: &Place, content: &Content) -> String {
     let element = place.element().map(|element| element.to_json());
     match (content, element) {
         (Content::Value(value), _) => format!("= {}", value.to_json()),

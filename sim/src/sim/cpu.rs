@@ -13,25 +13,25 @@ use std::collections::VecDeque;
 const SLICE: Duration = Duration::from_millis(2);
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Cpu {
+pub(super) struct SharedCpu {
     message_cost: Duration,
     handshake_cost: Duration,
     run_queue: VecDeque<u32>,
     /// The contents of `run_queue`.
-    runnable: Set<u32>,
+    nodes_in_run_queue: Set<u32>,
     /// Whether the next turn is scheduled.
     is_busy: bool,
     /// The total cost of all work so far.
-    used: Duration,
+    total_time_used: Duration,
 }
 
-impl Cpu {
+impl SharedCpu {
     pub(super) fn charge_message(&mut self) {
-        self.used = self.used + self.message_cost;
+        self.total_time_used = self.total_time_used + self.message_cost;
     }
 
     pub(super) fn charge_handshake(&mut self) {
-        self.used = self.used + self.handshake_cost;
+        self.total_time_used = self.total_time_used + self.handshake_cost;
     }
 
     pub(super) fn charge_input(&mut self, input: &Input) {
@@ -45,10 +45,10 @@ impl Cpu {
 impl Sim {
     /// Returns the processor time that all nodes have used under [`Condition::SharedCpu`](crate::Condition::SharedCpu).
     pub fn cpu_time(&self) -> Duration {
-        self.cpu.used
+        self.cpu.total_time_used
     }
 
-    pub(super) fn share_cpu(&mut self, message_cost: Duration, handshake_cost: Duration) {
+    pub(super) fn set_shared_cpu_costs(&mut self, message_cost: Duration, handshake_cost: Duration) {
         self.cpu.message_cost = message_cost;
         self.cpu.handshake_cost = handshake_cost;
         for node in 0..self.nodes() {
@@ -57,8 +57,8 @@ impl Sim {
     }
 
     /// Adds a node to the run queue.
-    pub(super) fn make_runnable(&mut self, node: u32) {
-        if self.cpu.runnable.insert(node) {
+    pub(super) fn add_to_cpu_run_queue(&mut self, node: u32) {
+        if self.cpu.nodes_in_run_queue.insert(node) {
             self.cpu.run_queue.push_back(node);
         }
         if !self.cpu.is_busy {
@@ -68,21 +68,21 @@ impl Sim {
     }
 
     /// Gives the next node its turn.
-    pub(super) fn run_next_node(&mut self) {
+    pub(super) fn run_next_cpu_turn(&mut self) {
         let Some(node) = self.cpu.run_queue.pop_front() else {
             self.cpu.is_busy = false;
             return;
         };
-        self.cpu.runnable.remove(&node);
-        let used_before = self.cpu.used;
+        self.cpu.nodes_in_run_queue.remove(&node);
+        let used_before = self.cpu.total_time_used;
         self.cpu.charge_message();
-        while let Some(waiting) = self.hosts[node].take_due(self.now) {
-            self.handle_waiting(node, waiting);
-            if self.cpu.used >= used_before + SLICE {
-                self.make_runnable(node);
+        while let Some(waiting) = self.hosts[node].take_due_input(self.now) {
+            self.handle_queued_input(node, waiting);
+            if self.cpu.total_time_used >= used_before + SLICE {
+                self.add_to_cpu_run_queue(node);
                 break;
             }
         }
-        self.queue.push(self.now + self.cpu.used - used_before, Scheduled::Cpu);
+        self.queue.push(self.now + self.cpu.total_time_used - used_before, Scheduled::Cpu);
     }
 }

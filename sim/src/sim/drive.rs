@@ -1,9 +1,9 @@
 //! The driver for simulated engines: it turns events into engine inputs and executes the engines' outputs on
 //! the network. An input is delivered immediately, or through `inbox` if the process is paused or slow.
 
-use super::{RefusedCondition, Sim, TimerLoop};
+use super::{RefusedCondition, Sim, StuckTimer};
 use crate::host::{BACKLOG_MAX, QueuedInput};
-use crate::network::{End, Flight, FrameMetadata};
+use crate::network::{FrameInFlight, FrameMetadata, LinkEnd};
 use crate::queue::{CloseReason, Scheduled};
 use bytes::Bytes;
 use rumormill_core::engine::LinkFailure;
@@ -20,47 +20,47 @@ const REFUSED: (LinkFailure, &str) = (LinkFailure::Refused, "connection refused"
 const RESET: (LinkFailure, &str) = (LinkFailure::Reset, "connection reset by peer");
 
 impl Sim {
-    pub(super) fn dispatch(&mut self, what: Scheduled) {
+    pub(super) fn dispatch_event(&mut self, what: Scheduled) {
         match what {
             Scheduled::Timer { node, .. } => {
                 let host = &mut self.hosts[node];
-                host.timer_at = None;
-                host.timed_out = !host.handles_input_immediately();
+                host.engine_timer_at = None;
+                host.is_timeout_input_queued = !host.handles_input_immediately();
                 let due = host.engine.as_ref().and_then(|engine| engine.due());
-                if let Some(due) = host.watchdog.on_timeout(due) {
-                    self.timer_loop.get_or_insert(TimerLoop { node, due });
+                if let Some(due) = host.timer_loop_watchdog.on_timeout(due) {
+                    self.first_stuck_timer.get_or_insert(StuckTimer { node, kind: due });
                 }
-                self.deliver(node, Input::Timeout);
+                self.handle_or_queue_input(node, Input::Timeout);
             }
-            Scheduled::Dialed { link } => self.on_dialed(link),
-            Scheduled::Accepted { link } => self.on_accepted(link),
+            Scheduled::Dialed { link } => self.on_dial_arrived(link),
+            Scheduled::Accepted { link } => self.on_dial_accepted(link),
             Scheduled::Refused { link, timed_out } => {
-                if let Some(end) = self.connections.refuse(link) {
+                if let Some(end) = self.connections.close_failed_dial(link) {
                     self.report_link_down(end, None, if timed_out { TIMED_OUT } else { REFUSED });
                 }
             }
             Scheduled::Broken { link, end, why } => {
                 let reason = if why == CloseReason::Reset { RESET } else { TIMED_OUT };
-                let notified = self.connections.break_end((link, end, why), self.now, &mut self.queue);
+                let notified = self.connections.close_broken_end((link, end, why), self.now, &mut self.queue);
                 if let Some((end, refusal)) = notified {
                     self.report_link_down(end, refusal, reason);
                 }
             }
-            Scheduled::Frame { flight } => self.on_frame(flight),
-            Scheduled::Written { link, end } => self.on_written(link, end),
-            Scheduled::Inbox { node } => self.handle_due(node),
+            Scheduled::Frame { flight } => self.on_frame_arrived(flight),
+            Scheduled::Written { link, end } => self.on_frame_written(link, end),
+            Scheduled::Inbox { node } => self.handle_due_inputs(node),
             Scheduled::Machine { node, timer } => self.on_machine_timer(node, timer),
-            Scheduled::Cpu => self.run_next_node(),
+            Scheduled::Cpu => self.run_next_cpu_turn(),
             Scheduled::Condition { index } => {
                 let condition = self.conditions[index as usize].condition.clone();
                 if let Err(error) = self.execute_condition(&condition) {
                     self.refused_conditions.push(RefusedCondition { index, error });
                 }
             }
-            Scheduled::Toggle { plan } => self.toggle(plan),
+            Scheduled::Toggle { schedule } => self.toggle_flap_target(schedule),
             Scheduled::Act { index } => {
                 let timed = self.scenario.acts[index as usize].clone();
-                if let Err(error) = self.perform(&timed.act) {
+                if let Err(error) = self.execute_act(&timed.act) {
                     self.acts_refused.push((timed, error));
                 }
             }
@@ -77,8 +77,8 @@ impl Sim {
     }
 
     /// Executes all pending outputs of a node's engine and updates its timer.
-    pub(super) fn drive(&mut self, node: u32) {
-        let mut tag = None;
+    pub(super) fn execute_engine_outputs(&mut self, node: u32) {
+        let mut metadata = None;
         let now = self.now;
         loop {
             let Some(engine) = &mut self.hosts[node].engine else { return };
@@ -86,80 +86,85 @@ impl Sim {
             match output {
                 Output::Event(Event::Stopped) => {
                     let left_behind = engine.left_behind();
-                    self.hosts[node].left_behind = left_behind;
-                    self.record(node, TraceEvent::Node(Event::Stopped));
-                    return self.stop(node);
+                    self.hosts[node].unreplicated_keys_at_leave = left_behind;
+                    self.record_trace_event(node, TraceEvent::Node(Event::Stopped));
+                    return self.stop_node(node);
                 }
                 Output::Event(event) => {
                     match &event {
                         // Save the message's metadata for the `Output::Send` that the engine emits
                         // immediately after this event.
                         &Event::Sent { number, kind, cause, writes, .. } => {
-                            tag = Some(FrameMetadata { number, kind, cause, writes });
+                            metadata = Some(FrameMetadata {
+                                message_number: number,
+                                kind,
+                                cause,
+                                write_count: writes,
+                            });
                         }
                         Event::Changed { key, .. } => self.on_key_changed(node, key),
-                        Event::Round { .. } => self.schedule_decision(node),
+                        Event::Round { .. } => self.schedule_rollout_decision(node),
                         Event::Throttled { .. } => self.totals.throttled += 1,
-                        Event::Member { id, .. } => engine.share_member(id, &mut self.records),
+                        Event::Member { id, .. } => engine.share_member(id, &mut self.shared_member_records),
                         _ => {}
                     }
-                    self.record(node, TraceEvent::Node(event));
+                    self.record_trace_event(node, TraceEvent::Node(event));
                 }
                 Output::Dial { link, address } => self.dial(node, link, &address),
                 Output::Send { link, frame } => {
-                    let tag = tag.take().expect("a tracing engine emits Sent before each frame");
-                    if self.send(node, link, tag, frame) {
+                    let metadata = metadata.take().expect("a tracing engine emits Sent before each frame");
+                    if self.send_frame(node, link, metadata, frame) {
                         let host = &mut self.hosts[node];
-                        let local = host.clock.now(now);
+                        let local = host.clock.process_time_at(now);
                         if let Some(engine) = &mut host.engine {
                             engine.handle(Input::Sent { link }, local);
                         }
                     }
                 }
                 Output::Close { link, refusal } => {
-                    if let Some(end) = self.hosts[node].links.remove(&link) {
+                    if let Some(end) = self.hosts[node].link_ends_by_id.remove(&link) {
                         self.connections.close_end(end, Some(refusal), now, &mut self.queue);
                     }
                 }
             }
         }
-        self.set_timer(node);
+        self.schedule_engine_timer(node);
     }
 
-    pub(super) fn record(&mut self, node: u32, event: TraceEvent) {
+    pub(super) fn record_trace_event(&mut self, node: u32, event: TraceEvent) {
         self.tracer.record(self.now, Some(&self.hosts[node].id), event);
     }
 
     /// Delivers an input to a node's engine, or queues it if the process is paused or slow.
-    fn deliver(&mut self, node: u32, input: Input) {
+    fn handle_or_queue_input(&mut self, node: u32, input: Input) {
         if self.hosts[node].handles_input_immediately() {
-            self.handle(node, input);
+            self.handle_input(node, input);
         } else {
             self.queue_input(node, QueuedInput::Input(input));
         }
     }
 
-    pub(super) fn handle(&mut self, node: u32, input: Input) {
+    pub(super) fn handle_input(&mut self, node: u32, input: Input) {
         let host = &mut self.hosts[node];
-        host.commit_if_due(self.now);
+        host.commit_to_disk_if_due(self.now);
         if let Some(engine) = &mut host.engine {
             self.cpu.charge_input(&input);
-            engine.handle(input, host.clock.now(self.now));
-            self.drive(node);
+            engine.handle(input, host.clock.process_time_at(self.now));
+            self.execute_engine_outputs(node);
         }
     }
 
-    pub(super) fn set_timer(&mut self, node: u32) {
+    pub(super) fn schedule_engine_timer(&mut self, node: u32) {
         let host = &mut self.hosts[node];
-        if host.timed_out {
+        if host.is_timeout_input_queued {
             return;
         }
         let deadline = host.engine.as_ref().and_then(|engine| engine.deadline());
         let deadline = deadline.map(|at| host.clock.simulated_time_of(at).max(self.now + TICK));
-        if host.timer_at == deadline {
+        if host.engine_timer_at == deadline {
             return;
         }
-        host.timer_at = deadline;
+        host.engine_timer_at = deadline;
         host.timer_generation += 1;
         if let Some(at) = deadline {
             self.queue.push(at, Scheduled::Timer { node, generation: host.timer_generation });
@@ -167,27 +172,27 @@ impl Sim {
     }
 
     fn dial(&mut self, node: u32, id: LinkId, address: &Address) {
-        let to = self.resolve(address);
+        let to = self.node_at_address(address);
         let link = self.connections.dial(node, id, to, self.now, &mut self.queue);
-        self.hosts[node].links.insert(id, (link, 0));
+        self.hosts[node].link_ends_by_id.insert(id, (link, 0));
     }
 
     /// Sends a frame on a link. Returns `true` if the engine can be notified immediately that the frame was
     /// written, and `false` if it must wait for bandwidth or buffer space.
-    fn send(&mut self, node: u32, link: LinkId, tag: FrameMetadata, frame: Bytes) -> bool {
-        let Some(&at) = self.hosts[node].links.get(&link) else { return true };
+    fn send_frame(&mut self, node: u32, link: LinkId, metadata: FrameMetadata, frame: Bytes) -> bool {
+        let Some(&at) = self.hosts[node].link_ends_by_id.get(&link) else { return true };
         self.cpu.charge_message();
         self.totals.messages += 1;
-        self.totals.payload_messages += u64::from(tag.kind.is_payload());
+        self.totals.payload_messages += u64::from(metadata.kind.is_payload());
         self.totals.bytes += frame.len() as u64;
-        let tally = &mut self.sent[tag.kind as usize][tag.cause as usize];
+        let tally = &mut self.sent_by_kind_and_cause[metadata.kind as usize][metadata.cause as usize];
         tally.messages += 1;
         tally.bytes += frame.len() as u64;
-        let Some(sent) = self.connections.send(at, tag, frame, self.now, &mut self.queue) else {
+        let Some(sent) = self.connections.send(at, metadata, frame, self.now, &mut self.queue) else {
             return true;
         };
-        self.payloads_in_flight += if tag.kind.is_payload() { sent.copies } else { 0 };
-        match sent.written_at {
+        self.payloads_in_flight += if metadata.kind.is_payload() { sent.copies_in_flight } else { 0 };
+        match sent.fully_written_at {
             Some(written_at) if written_at <= self.now => true,
             Some(written_at) => {
                 self.queue.push(written_at, Scheduled::Written { link: at.0, end: at.1 });
@@ -197,54 +202,57 @@ impl Sim {
         }
     }
 
-    fn on_written(&mut self, link: u64, end: u8) {
+    fn on_frame_written(&mut self, link: u64, end: u8) {
         let end = self.connections.link(link).map(|connection| connection.ends[usize::from(end)]);
-        if let Some(End { node, id, .. }) = end.filter(|end| end.open) {
-            self.deliver(node, Input::Sent { link: id });
+        if let Some(LinkEnd { node, id, .. }) = end.filter(|end| end.is_open) {
+            self.handle_or_queue_input(node, Input::Sent { link: id });
         }
     }
 
-    fn on_dialed(&mut self, link: u64) {
+    fn on_dial_arrived(&mut self, link: u64) {
         let Some(connection) = self.connections.link(link) else { return };
         let [from, to] = connection.ends.map(|end| end.node);
         let host = &mut self.hosts[to];
         if self.connections.paths.is_cut(from, to) || !self.connections.paths.can_dial(from, to) {
-            self.connections.time_out(link, self.now, &mut self.queue);
+            self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
         } else if host.engine.is_none() || host.is_outbound_only {
             self.connections.respond_to_dial(link, None, self.now, &mut self.queue);
         } else if host.handles_input_immediately() {
-            self.accept(to, link);
+            self.accept_dial(to, link);
         } else {
-            self.connections.time_out(link, self.now, &mut self.queue);
-            if host.backlog < BACKLOG_MAX {
-                host.backlog += 1;
+            self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
+            if host.queued_dial_count < BACKLOG_MAX {
+                host.queued_dial_count += 1;
                 self.queue_input(to, QueuedInput::Dialed { link });
             }
         }
     }
 
     /// Accepts a connection request, unless the dialling end has abandoned it.
-    pub(super) fn accept(&mut self, node: u32, link: u64) {
+    pub(super) fn accept_dial(&mut self, node: u32, link: u64) {
         if self.connections.link(link).is_none() {
             // The node learns this only after it has begun the handshake.
             return self.cpu.charge_handshake();
         }
         let host = &mut self.hosts[node];
-        let id = host.next_accepted();
-        host.links.insert(id, (link, 1));
+        let id = host.next_accepted_link_id();
+        host.link_ends_by_id.insert(id, (link, 1));
         self.connections.respond_to_dial(link, Some(id), self.now, &mut self.queue);
-        self.handle(node, Input::LinkUp { link: id, codec: Codec::Postcard });
+        self.handle_input(node, Input::LinkUp { link: id, codec: Codec::Postcard });
     }
 
-    fn on_accepted(&mut self, link: u64) {
+    fn on_dial_accepted(&mut self, link: u64) {
         let Some(connection) = self.connections.link(link) else { return };
         let [dialer, other] = connection.ends;
         if self.connections.paths.is_cut(other.node, dialer.node) {
-            return self.connections.time_out(link, self.now, &mut self.queue);
+            return self.connections.schedule_dial_timeout(link, self.now, &mut self.queue);
         }
-        if dialer.open {
-            self.connections.accept(link);
-            self.deliver(dialer.node, Input::LinkUp { link: dialer.id, codec: Codec::Postcard });
+        if dialer.is_open {
+            self.connections.mark_established(link);
+            self.handle_or_queue_input(
+                dialer.node,
+                Input::LinkUp { link: dialer.id, codec: Codec::Postcard },
+            );
         }
     }
 
@@ -252,13 +260,13 @@ impl Sim {
     /// close reason if there is one, and a transport error otherwise.
     fn report_link_down(
         &mut self,
-        end: End,
+        end: LinkEnd,
         refusal: Option<Refusal>,
         (failure, reason): (LinkFailure, &'static str),
     ) {
         let link = end.id;
-        self.hosts[end.node].links.remove(&link);
-        self.deliver(
+        self.hosts[end.node].link_ends_by_id.remove(&link);
+        self.handle_or_queue_input(
             end.node,
             match refusal {
                 Some(refusal) => Input::LinkClosed { link, refusal },
@@ -267,56 +275,56 @@ impl Sim {
         );
     }
 
-    fn on_frame(&mut self, id: u64) {
+    fn on_frame_arrived(&mut self, id: u64) {
         let Some((flight, link)) = self.connections.take_arrived_frame(id) else { return };
-        self.retain_frame(id, &flight);
-        if let Some(fate) = flight.lost {
+        self.retain_frame_for_inspection(id, &flight);
+        if let Some(fate) = flight.drop_reason {
             self.record_lost_frame(&flight, fate);
         } else if self.hosts[flight.to].handles_input_immediately() {
-            self.receive(flight, link);
+            self.receive_frame(flight, link);
         } else {
-            self.connections.leave_unread(flight.link, flight.end, flight.frame.len());
+            self.connections.add_to_receive_buffer(flight.link, flight.receiving_end, flight.frame.len());
             self.queue_input(flight.to, QueuedInput::Frame(flight, link));
         }
     }
 
     /// Records a frame that did not reach its engine.
-    pub(super) fn record_lost_frame(&mut self, flight: &Flight, fate: Fate) {
-        let FrameMetadata { number, kind, .. } = flight.tag;
+    pub(super) fn record_lost_frame(&mut self, flight: &FrameInFlight, fate: Fate) {
+        let FrameMetadata { message_number: number, kind, .. } = flight.metadata;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         // A lost duplicate is not counted, because it is an extra copy that the network made and no node
         // sent.
-        if !flight.copy {
+        if !flight.is_duplicate {
             self.totals.lost += 1;
             let to = self.hosts[flight.to].id.clone();
-            self.record(flight.from, TraceEvent::Lost { to, number, kind, fate });
+            self.record_trace_event(flight.from, TraceEvent::Lost { to, number, kind, fate });
         }
     }
 
-    pub(super) fn receive(&mut self, flight: Flight, link: LinkId) {
-        let FrameMetadata { number, kind, cause, .. } = flight.tag;
+    pub(super) fn receive_frame(&mut self, flight: FrameInFlight, link: LinkId) {
+        let FrameMetadata { message_number: number, kind, cause, .. } = flight.metadata;
         self.payloads_in_flight -= u32::from(kind.is_payload());
         self.totals.payload_arrived += u64::from(kind.is_payload());
-        if flight.copy {
+        if flight.is_duplicate {
             self.totals.duplicated += 1;
             let to = self.hosts[flight.to].id.clone();
-            self.record(flight.from, TraceEvent::Duplicated { to, number, kind });
+            self.record_trace_event(flight.from, TraceEvent::Duplicated { to, number, kind });
         }
-        self.handle(flight.to, Input::Received { link, frame: flight.frame });
+        self.handle_input(flight.to, Input::Received { link, frame: flight.frame });
         let engine = self.hosts[flight.to].engine.as_ref();
         if let (true, Some(engine)) = (kind.is_payload(), engine) {
             let mut has_latest = false;
-            for watch in &mut self.watches {
+            for watch in &mut self.tracked_writes {
                 has_latest = watch.record_delivery(flight.to, flight.from, kind, cause, engine, self.now);
             }
             if has_latest {
-                self.note_step();
+                self.record_propagation_step();
             }
         }
     }
 
     /// Returns the node that currently has the given address, if there is one.
-    pub(super) fn resolve(&self, address: &Address) -> Option<u32> {
+    pub(super) fn node_at_address(&self, address: &Address) -> Option<u32> {
         let rest = address.as_str().strip_prefix("ws://n")?;
         let (digits, _) = rest.split_once(['.', '-'])?;
         let index: u32 = digits.parse().ok()?;

@@ -20,42 +20,42 @@ impl Sim {
     }
 
     /// Handles all queued inputs of a node that are due.
-    pub(super) fn handle_due(&mut self, node: u32) {
+    pub(super) fn handle_due_inputs(&mut self, node: u32) {
         if self.hosts[node].shares_cpu {
-            return self.make_runnable(node);
+            return self.add_to_cpu_run_queue(node);
         }
-        while let Some(waiting) = self.hosts[node].take_due(self.now) {
-            self.handle_waiting(node, waiting);
+        while let Some(waiting) = self.hosts[node].take_due_input(self.now) {
+            self.handle_queued_input(node, waiting);
         }
     }
 
-    pub(super) fn handle_waiting(&mut self, node: u32, waiting: QueuedInput) {
+    pub(super) fn handle_queued_input(&mut self, node: u32, waiting: QueuedInput) {
         match waiting {
             QueuedInput::Dialed { link } => {
-                self.hosts[node].backlog -= 1;
-                self.accept(node, link);
+                self.hosts[node].queued_dial_count -= 1;
+                self.accept_dial(node, link);
             }
             QueuedInput::Frame(flight, link) => {
                 let at = flight.link;
-                let end = flight.end;
+                let end = flight.receiving_end;
                 let bytes = flight.frame.len();
-                self.connections.read(at, end, bytes, self.now, &mut self.queue);
-                self.receive(flight, link);
+                self.connections.drain_receive_buffer(at, end, bytes, self.now, &mut self.queue);
+                self.receive_frame(flight, link);
             }
             QueuedInput::Input(input) => {
                 if matches!(input, Input::Timeout) {
-                    self.hosts[node].timed_out = false;
+                    self.hosts[node].is_timeout_input_queued = false;
                 }
-                self.handle(node, input);
+                self.handle_input(node, input);
             }
-            QueuedInput::Tune(tuning) => self.tune(node, tuning),
+            QueuedInput::Tune(tuning) => self.apply_tuning(node, tuning),
         }
     }
 
     /// Discards the queued inputs of a node that has stopped.
-    pub(super) fn empty_inbox(&mut self, node: u32) {
+    pub(super) fn discard_queued_inputs(&mut self, node: u32) {
         let host = &mut self.hosts[node];
-        host.backlog = 0;
+        host.queued_dial_count = 0;
         for (_, waiting) in core::mem::take(&mut host.inbox) {
             match waiting {
                 QueuedInput::Dialed { link } => {
@@ -69,7 +69,7 @@ impl Sim {
 
     pub(super) fn tune_after_queued_input(&mut self, node: u32, tuning: Tuning) {
         if self.hosts[node].handles_input_immediately() {
-            self.tune(node, tuning);
+            self.apply_tuning(node, tuning);
         } else {
             self.queue_input(node, QueuedInput::Tune(tuning));
         }
@@ -78,7 +78,7 @@ impl Sim {
     pub(super) fn pause(&mut self, node: u32) -> Result<(), ActError> {
         self.engine_mut(node)?;
         self.hosts[node].paused = true;
-        self.record(node, TraceEvent::Paused);
+        self.record_trace_event(node, TraceEvent::Paused);
         Ok(())
     }
 
@@ -90,31 +90,31 @@ impl Sim {
         for (due, _) in &host.inbox {
             self.queue.push((*due).max(self.now), Scheduled::Inbox { node });
         }
-        self.record(node, TraceEvent::Resumed);
+        self.record_trace_event(node, TraceEvent::Resumed);
         Ok(())
     }
 
     /// Sets the processing delay of a node. Inputs that are already queued keep their due times and their
     /// order.
     pub(super) fn set_input_delay(&mut self, node: u32, delay_us: Duration) {
-        self.hosts[node].delay = delay_us;
-        self.record(node, TraceEvent::Slowed { delay_us });
+        self.hosts[node].input_delay = delay_us;
+        self.record_trace_event(node, TraceEvent::Slowed { delay_us });
     }
 
-    pub(super) fn set_clock(&mut self, node: u32, skew_us: i64) {
-        self.hosts[node].clock.set(skew_us, self.now);
-        self.note_clock(node);
+    pub(super) fn set_clock_offset(&mut self, node: u32, skew_us: i64) {
+        self.hosts[node].clock.set_offset(skew_us, self.now);
+        self.on_clock_changed(node);
     }
 
-    pub(super) fn drift(&mut self, node: u32, ppm: i32) {
-        self.hosts[node].clock.drift(ppm, self.now);
-        self.note_clock(node);
+    pub(super) fn set_clock_drift(&mut self, node: u32, ppm: i32) {
+        self.hosts[node].clock.set_drift(ppm, self.now);
+        self.on_clock_changed(node);
     }
 
-    fn note_clock(&mut self, node: u32) {
-        let (ahead_us, drift_ppm) = self.hosts[node].clock.error(self.now);
-        self.record(node, TraceEvent::ClockSet { ahead_us, drift_ppm });
-        self.set_timer(node);
-        self.set_rollout_deadline(node);
+    fn on_clock_changed(&mut self, node: u32) {
+        let (ahead_us, drift_ppm) = self.hosts[node].clock.offset_us_and_drift_ppm(self.now);
+        self.record_trace_event(node, TraceEvent::ClockSet { ahead_us, drift_ppm });
+        self.schedule_engine_timer(node);
+        self.schedule_rollout_timer(node);
     }
 }

@@ -1,7 +1,9 @@
 //! Runs the modelled machines: their checks, their consumers' requests, and the symptoms of harmful values.
 
 use super::Sim;
-use crate::machine::{Agent, Context, Machine, MachineEvent, MachineRecord, MachineView, StagedValue, Timer};
+use crate::machine::{
+    Machine, MachineContext, MachineEvent, MachineRecord, MachineView, RolloutAgent, StagedValue, Timer,
+};
 use crate::scenario::{RolloutRule, Symptom};
 use rumormill_core::Duration;
 use rumormill_core::rollout::ValueVersion;
@@ -18,11 +20,11 @@ const KILLS_MAX: u32 = 4;
 impl Sim {
     /// Returns the state of a machine's modelled service, or `None` if it has none.
     pub fn machine(&self, node: u32) -> Option<MachineView<'_>> {
-        self.machine_model(node)?.view()
+        self.rollout_machine(node)?.view()
     }
 
-    pub(crate) fn machine_model(&self, node: u32) -> Option<&Machine> {
-        self.hosts.get(node)?.machine.as_deref()
+    pub(crate) fn rollout_machine(&self, node: u32) -> Option<&Machine> {
+        self.hosts.get(node)?.rollout_machine.as_deref()
     }
 
     /// Removes and returns the machines' log. The first call enables it.
@@ -31,26 +33,26 @@ impl Sim {
     }
 
     /// Creates the models of all machines, unless they exist. A run without rollouts has none.
-    pub(super) fn create_machines(&mut self) {
-        if self.environment.timers.is_empty() {
+    pub(super) fn create_rollout_machines(&mut self) {
+        if self.environment.timers_by_node.is_empty() {
             for node in 0..self.nodes() {
-                self.hosts[node].machine = Some(Box::default());
-                self.environment.timers.push(Default::default());
+                self.hosts[node].rollout_machine = Some(Box::default());
+                self.environment.timers_by_node.push(Default::default());
             }
         }
     }
 
-    pub(super) fn machine_mut(&mut self, node: u32) -> (&mut Machine, Context<'_>) {
+    pub(super) fn machine_mut(&mut self, node: u32) -> (&mut Machine, MachineContext<'_>) {
         let host = &mut self.hosts[node];
-        let clock = host.clock.now(self.now);
-        let context = Context {
+        let node_time = host.clock.process_time_at(self.now);
+        let context = MachineContext {
             node,
             now: self.now,
-            clock,
+            node_time,
             queue: &mut self.queue,
             environment: &mut self.environment,
         };
-        (host.machine.as_mut().expect("the first rollout step creates all machines"), context)
+        (host.rollout_machine.as_mut().expect("the first rollout step creates all machines"), context)
     }
 
     pub(super) fn record_machine_event(&mut self, node: u32, event: MachineEvent) {
@@ -60,13 +62,13 @@ impl Sim {
 
     pub(super) fn on_node_started(&mut self, node: u32) {
         let host = &self.hosts[node];
-        if host.machine.is_none() {
+        if host.rollout_machine.is_none() {
             return;
         }
-        let has_lost_disk = host.data_since == host.generation;
+        let has_lost_disk = host.data_kept_since == host.generation;
         let (machine, mut context) = self.machine_mut(node);
         if has_lost_disk || context.environment.omitted_rules.contains(&RolloutRule::StartMark) {
-            machine.marks.clear();
+            machine.saved_start_marks.clear();
         }
         if machine.is_powered_off {
             machine.boot(&mut context);
@@ -76,18 +78,18 @@ impl Sim {
     }
 
     pub(super) fn on_node_stopped(&mut self, node: u32) {
-        if self.hosts[node].machine.is_none() {
+        if self.hosts[node].rollout_machine.is_none() {
             return;
         }
         let (machine, mut context) = self.machine_mut(node);
-        machine.agent = Agent::default();
+        machine.agent = RolloutAgent::default();
         for consumer in &mut machine.consumers {
-            consumer.on_request_failed(&mut context);
+            consumer.on_poll_failed(&mut context);
         }
     }
 
     pub(super) fn power_off_machine(&mut self, node: u32) {
-        if self.hosts[node].machine.is_some() {
+        if self.hosts[node].rollout_machine.is_some() {
             let (machine, mut context) = self.machine_mut(node);
             machine.power_off(&mut context);
         }
@@ -103,57 +105,58 @@ impl Sim {
         match timer {
             Timer::Decision | Timer::Deadline => self.decide_rollouts(node),
             Timer::CheckStart => {
-                context.set_timer(Timer::CheckStart, machine.check_interval);
+                context.set_timer(Timer::CheckStart, machine.health_check_interval);
                 if is_node_running {
-                    let has_failed = std::mem::take(&mut machine.has_unseen_failure) || machine.is_broken();
-                    machine.agent.start_check(!has_failed, context.clock);
+                    let has_failed = std::mem::take(&mut machine.has_failed_since_last_check)
+                        || machine.is_service_broken();
+                    machine.agent.start_health_check(!has_failed, context.node_time);
                     context.set_timer(Timer::CheckEnd, CHECK_DURATION);
                 }
             }
             Timer::CheckEnd => {
                 if is_node_running {
                     let was_healthy = machine.agent.is_healthy();
-                    machine.agent.finish_check();
+                    machine.agent.finish_health_check();
                     if machine.agent.is_healthy() != was_healthy {
-                        self.decide_unless_idle(node);
+                        self.decide_rollouts_unless_idle(node);
                     }
                 }
             }
             Timer::MarksSaved => {
-                if !machine.fails_to_save_marks {
-                    machine.marks.append(&mut machine.agent.unsaved_marks);
+                if !machine.fails_to_save_start_marks {
+                    machine.saved_start_marks.append(&mut machine.agent.unsaved_start_marks);
                 }
-                self.decide_unless_idle(node);
+                self.decide_rollouts_unless_idle(node);
             }
-            Timer::Poll { consumer } => self.handle_poll(node, consumer),
+            Timer::Poll { consumer } => self.handle_consumer_poll(node, consumer),
             Timer::CommandEnd { consumer } => {
-                machine.consumers[consumer as usize].finish_command(&mut context)
+                machine.consumers[consumer as usize].finish_reload(&mut context)
             }
-            Timer::Symptom { consumer } => self.show_symptom(node, consumer),
+            Timer::Symptom { consumer } => self.trigger_defect_symptom(node, consumer),
             Timer::Restart => {
                 self.restart(node, true, false).expect("a start of the node cancels this timer")
             }
         }
     }
 
-    fn handle_poll(&mut self, node: u32, index: u32) {
+    fn handle_consumer_poll(&mut self, node: u32, index: u32) {
         let is_paused = self.hosts[node].paused;
-        let is_ready = self.ready_store(node).is_some();
+        let is_ready = self.store_if_ready(node).is_some();
         let (machine, mut context) = self.machine_mut(node);
         let consumer = &mut machine.consumers[index as usize];
-        let Some(request) = consumer.request(context.clock) else { return };
+        let Some(request) = consumer.next_poll_request(context.node_time) else { return };
         if is_paused {
-            return consumer.on_no_response(&mut context);
+            return consumer.on_poll_unanswered(&mut context);
         }
         if !is_ready {
-            return consumer.on_request_failed(&mut context);
+            return consumer.on_poll_failed(&mut context);
         }
         let key = consumer.key.clone();
         let number = request.number;
-        machine.agent.on_request(index, key.clone(), request);
-        self.decide_unless_idle(node);
+        machine.agent.on_consumer_poll(index, key.clone(), request);
+        self.decide_rollouts_unless_idle(node);
 
-        let store = self.ready_store(node).expect("a decision does not stop the node");
+        let store = self.store_if_ready(node).expect("a decision does not stop the node");
         let stable = store.register(&key).cloned();
         let staged = self.staged_value(node, number);
         if let Some(staged) = &staged {
@@ -161,32 +164,32 @@ impl Sim {
             self.record_machine_event(node, MachineEvent::Served { id: staged.id, current });
         }
         let (machine, mut context) = self.machine_mut(node);
-        machine.consumers[index as usize].on_response(stable, staged, &mut context);
+        machine.consumers[index as usize].on_poll_response(stable, staged, &mut context);
     }
 
     fn staged_value(&self, node: u32, consumer_number: u64) -> Option<StagedValue> {
-        let rollouts = &self.machine_model(node)?.agent.rollouts;
+        let rollouts = &self.rollout_machine(node)?.agent.rollouts;
         let staged = rollouts.staged().find(|staged| staged.consumers.contains(&consumer_number))?;
         let expires_at = self.hosts[node].clock.simulated_time_of(staged.expires_at);
         Some(StagedValue { id: staged.plan.id, value: staged.value.clone(), expires_at })
     }
 
-    fn show_symptom(&mut self, node: u32, index: u32) {
+    fn trigger_defect_symptom(&mut self, node: u32, index: u32) {
         let is_node_up = self.hosts[node].engine.is_some();
         let (machine, mut context) = self.machine_mut(node);
         let consumer = &mut machine.consumers[index as usize];
         let defect = consumer.loaded_value().and_then(|value| context.defect_of(value));
         let symptom = defect.expect("loading a harmless value cancels the symptom").symptom;
-        consumer.breaks_service = true;
-        machine.has_unseen_failure = true;
+        consumer.has_broken_service = true;
+        machine.has_failed_since_last_check = true;
         context.record(MachineEvent::Broke { consumer: index });
-        if symptom == Symptom::FailsChecks || !is_node_up || machine.kill_count >= KILLS_MAX {
+        if symptom == Symptom::FailsChecks || !is_node_up || machine.crashes_caused_by_values >= KILLS_MAX {
             return;
         }
-        machine.kill_count += 1;
+        machine.crashes_caused_by_values += 1;
         context.set_timer(Timer::Restart, RESTART_DELAY);
         if symptom == Symptom::KillsMachine {
-            self.cut_power_supply(node);
+            self.power_off_disk_and_service(node);
         }
         self.crash(node).expect("the node is running");
     }

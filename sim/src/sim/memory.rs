@@ -2,15 +2,15 @@
 //! and the propagation of the latest write. Retaining it does not affect the simulation.
 
 use super::{InFlight, Sim, Totals};
-use crate::network::Flight;
+use crate::network::FrameInFlight;
 use bytes::Bytes;
 use rumormill_core::Instant;
 
 /// A frame that has arrived or was lost. Its contents are retained while they fit in [`LANDED_BYTES_MAX`].
 #[derive(Debug, Clone)]
 pub(super) struct RetainedFrame {
-    pub(super) flight: InFlight,
-    pub(super) frame: Option<Bytes>,
+    pub(super) metadata: InFlight,
+    pub(super) payload: Option<Bytes>,
 }
 
 /// Maximum total size of the frame contents that are retained for inspection, in bytes. This is far more than
@@ -34,70 +34,71 @@ pub struct Step {
 impl Sim {
     /// Sets the number of frames that are retained after they have arrived or were lost. The default is 0.
     pub fn keep_landed(&mut self, frames: u32) {
-        self.landed_max = frames;
-        while self.landed.len() > frames as usize {
-            self.trim_retained_frames();
+        self.retained_frames_max = frames;
+        while self.retained_frames.len() > frames as usize {
+            self.drop_oldest_retained_frame();
         }
     }
 
     /// Returns the frames that were retained after they arrived or were lost, in order of their arrival
     /// times.
     pub fn landed(&self) -> impl DoubleEndedIterator<Item = &InFlight> + ExactSizeIterator {
-        self.landed.iter().map(|landed| &landed.flight)
+        self.retained_frames.iter().map(|landed| &landed.metadata)
     }
 
     /// Returns the total size of the retained frame contents, in bytes. Clones of the simulation share this
     /// memory.
     pub fn landed_bytes(&self) -> u64 {
-        self.landed_bytes
+        self.retained_frame_bytes
     }
 
     /// Sets how many deliveries of the latest write are retained as [`Step`]s, and clears the existing ones.
     /// The default is 0. The oldest step is dropped when the limit is reached.
     pub fn keep_steps(&mut self, steps: u32) {
-        self.steps_max = steps;
-        self.steps.clear();
+        self.propagation_steps_max = steps;
+        self.propagation_steps.clear();
     }
 
     /// Removes and returns the retained `Step`s, oldest first. Each describes one delivery of the latest
     /// write.
     pub fn take_steps(&mut self) -> Vec<Step> {
-        std::mem::take(&mut self.steps)
+        std::mem::take(&mut self.propagation_steps)
     }
 
     /// Retains a frame that has arrived or was lost.
-    pub(super) fn retain_frame(&mut self, id: u64, flight: &Flight) {
-        if self.landed_max == 0 {
+    pub(super) fn retain_frame_for_inspection(&mut self, id: u64, flight: &FrameInFlight) {
+        if self.retained_frames_max == 0 {
             return;
         }
-        while self.landed.len() >= self.landed_max as usize {
-            self.trim_retained_frames();
+        while self.retained_frames.len() >= self.retained_frames_max as usize {
+            self.drop_oldest_retained_frame();
         }
-        let frame = flight.tag.kind.is_payload().then(|| flight.frame.clone());
-        self.landed_bytes += frame.as_ref().map_or(0, |frame| frame.len() as u64);
-        self.landed.push_back(RetainedFrame { flight: InFlight::of(id, flight), frame });
-        while self.landed_bytes > LANDED_BYTES_MAX {
-            let oldest = self.landed.iter_mut().find_map(|landed| landed.frame.take());
+        let frame = flight.metadata.kind.is_payload().then(|| flight.frame.clone());
+        self.retained_frame_bytes += frame.as_ref().map_or(0, |frame| frame.len() as u64);
+        self.retained_frames
+            .push_back(RetainedFrame { metadata: InFlight::from_frame(id, flight), payload: frame });
+        while self.retained_frame_bytes > LANDED_BYTES_MAX {
+            let oldest = self.retained_frames.iter_mut().find_map(|landed| landed.payload.take());
             let Some(frame) = oldest else { break };
-            self.landed_bytes -= frame.len() as u64;
+            self.retained_frame_bytes -= frame.len() as u64;
         }
     }
 
-    pub(super) fn trim_retained_frames(&mut self) {
-        let frame = self.landed.pop_front().and_then(|landed| landed.frame);
-        self.landed_bytes -= frame.map_or(0, |frame| frame.len() as u64);
+    pub(super) fn drop_oldest_retained_frame(&mut self) {
+        let frame = self.retained_frames.pop_front().and_then(|landed| landed.payload);
+        self.retained_frame_bytes -= frame.map_or(0, |frame| frame.len() as u64);
     }
 
     /// Records that another node has received the latest write.
-    pub(super) fn note_step(&mut self) {
-        if self.steps_max == 0 {
+    pub(super) fn record_propagation_step(&mut self) {
+        if self.propagation_steps_max == 0 {
             return;
         }
-        if self.steps.len() >= self.steps_max as usize {
-            self.steps.remove(0);
+        if self.propagation_steps.len() >= self.propagation_steps_max as usize {
+            self.propagation_steps.remove(0);
         }
         let informed = self.informed();
         let up = self.up();
-        self.steps.push(Step { at: self.now, informed, up, totals: self.totals });
+        self.propagation_steps.push(Step { at: self.now, informed, up, totals: self.totals });
     }
 }

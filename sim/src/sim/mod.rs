@@ -25,9 +25,9 @@ pub use memory::Step;
 use crate::disk::{self, Storage};
 use crate::host::{Host, Hosts};
 use crate::latency::Latency;
-use crate::machine::Environment;
-use crate::network::{Connections, Flight};
-use crate::queue::{Queue, Scheduled};
+use crate::machine::MachineEnvironment;
+use crate::network::{Connections, FrameInFlight};
+use crate::queue::{EventQueue, Scheduled};
 use crate::scenario::{Act, ExtendedScenario, Scenario, ScenarioError, Start, Timed, TimedCondition};
 use crate::trace::Tracer;
 use crate::watch::Watch;
@@ -122,19 +122,19 @@ pub struct InFlight {
 }
 
 impl InFlight {
-    fn of(id: u64, flight: &Flight) -> Self {
+    fn from_frame(id: u64, flight: &FrameInFlight) -> Self {
         Self {
             id,
             from: flight.from,
             to: flight.to,
-            kind: flight.tag.kind,
-            cause: flight.tag.cause,
-            number: flight.tag.number,
-            writes: flight.tag.writes,
+            kind: flight.metadata.kind,
+            cause: flight.metadata.cause,
+            number: flight.metadata.message_number,
+            writes: flight.metadata.write_count,
             bytes: flight.frame.len() as u32,
             sent_at: flight.sent_at,
             arrives_at: flight.arrives_at,
-            lost: flight.lost,
+            lost: flight.drop_reason,
         }
     }
 }
@@ -145,49 +145,49 @@ pub struct Sim {
     scenario: Scenario,
     /// The scheduled conditions, followed by those applied with [`Sim::apply_condition`].
     conditions: Vec<TimedCondition>,
-    cpu: cpu::Cpu,
-    environment: Environment,
+    cpu: cpu::SharedCpu,
+    environment: MachineEnvironment,
     now: Instant,
-    queue: Queue,
+    queue: EventQueue,
     connections: Connections,
     hosts: Hosts,
     /// The function that determines what a restarting node recovers from its disk. `None` if the scenario has
     /// no power cuts.
-    storage: Option<Storage>,
+    disk_recovery: Option<Storage>,
     /// The current gossip settings.
     tuning: Tuning,
     /// The initial member list for `Start::Known`.
-    known: Members,
+    initial_members: Members,
     /// A pool of member records. The engines share identical records through this pool to save memory.
-    records: MemberMap,
+    shared_member_records: MemberMap,
     flap_schedules: flapping::FlapSchedules,
     tracer: Tracer,
     /// The recent writes whose propagation is being tracked, oldest first.
-    watches: VecDeque<Watch>,
-    watches_max: u32,
+    tracked_writes: VecDeque<Watch>,
+    tracked_writes_max: u32,
     /// Number of writes so far.
-    writes: u64,
-    acts_done: Vec<Timed>,
+    write_count: u64,
+    interactive_acts: Vec<Timed>,
     acts_refused: Vec<(Timed, ActError)>,
     refused_conditions: Vec<RefusedCondition>,
-    landed: VecDeque<RetainedFrame>,
-    landed_max: u32,
-    /// Total size of the frame contents retained in `landed`.
-    landed_bytes: u64,
-    steps: Vec<Step>,
-    steps_max: u32,
+    retained_frames: VecDeque<RetainedFrame>,
+    retained_frames_max: u32,
+    /// Total size of the frame contents in `retained_frames`.
+    retained_frame_bytes: u64,
+    propagation_steps: Vec<Step>,
+    propagation_steps_max: u32,
     totals: Totals,
-    sent: Box<[[Tally; CAUSES]; KINDS]>,
+    sent_by_kind_and_cause: Box<[[Tally; CAUSES]; KINDS]>,
     payloads_in_flight: u32,
     /// The first node whose timer kept firing without making progress, and the kind of that timer.
-    timer_loop: Option<TimerLoop>,
+    first_stuck_timer: Option<StuckTimer>,
 }
 
 /// A timer that keeps firing without making progress.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct TimerLoop {
+pub(crate) struct StuckTimer {
     pub(crate) node: u32,
-    pub(crate) due: Due,
+    pub(crate) kind: Due,
 }
 
 const KINDS: usize = MessageKind::ALL.len();
@@ -215,39 +215,39 @@ impl Sim {
         let ExtendedScenario { base: scenario, conditions } = scenario;
         let host = |index| Host::new(scenario.node_id(index), scenario.address(index));
         let hosts: Hosts = (0..scenario.nodes).map(host).collect();
-        let known = match scenario.start {
-            Start::Known => hosts.iter().map(first_record).collect(),
+        let initial_members = match scenario.start {
+            Start::Known => hosts.iter().map(initial_member_record).collect(),
             Start::Join => Members::default(),
         };
         let mut sim = Self {
             now: Instant::ZERO,
-            queue: Queue::default(),
+            queue: EventQueue::default(),
             connections: Connections::new(scenario.network, scenario.seed),
             hosts,
-            storage,
+            disk_recovery: storage,
             tuning: scenario.tuning,
-            known,
-            records: MemberMap::default(),
+            initial_members,
+            shared_member_records: MemberMap::default(),
             flap_schedules: flapping::FlapSchedules::default(),
             tracer: Tracer::default(),
-            watches: VecDeque::new(),
-            watches_max: 1,
-            writes: 0,
-            acts_done: Vec::new(),
+            tracked_writes: VecDeque::new(),
+            tracked_writes_max: 1,
+            write_count: 0,
+            interactive_acts: Vec::new(),
             acts_refused: Vec::new(),
             refused_conditions: Vec::new(),
-            landed: VecDeque::new(),
-            landed_max: 0,
-            landed_bytes: 0,
-            steps: Vec::new(),
-            steps_max: 0,
+            retained_frames: VecDeque::new(),
+            retained_frames_max: 0,
+            retained_frame_bytes: 0,
+            propagation_steps: Vec::new(),
+            propagation_steps_max: 0,
             totals: Totals::default(),
-            sent: Box::new([[Tally::default(); CAUSES]; KINDS]),
+            sent_by_kind_and_cause: Box::new([[Tally::default(); CAUSES]; KINDS]),
             payloads_in_flight: 0,
-            timer_loop: None,
+            first_stuck_timer: None,
             conditions,
-            cpu: cpu::Cpu::default(),
-            environment: Environment::default(),
+            cpu: cpu::SharedCpu::default(),
+            environment: MachineEnvironment::default(),
             scenario,
         };
         for (index, timed) in (0..).zip(&sim.scenario.acts) {
@@ -257,7 +257,7 @@ impl Sim {
             sim.queue.push(Instant::ZERO + timed.at_us, Scheduled::Condition { index });
         }
         for node in 0..sim.scenario.nodes {
-            sim.start(node, None);
+            sim.start_node(node, None);
         }
         Ok(sim)
     }
@@ -268,13 +268,13 @@ impl Sim {
     }
 
     /// Returns the first node whose timer kept firing without making progress, and the kind of that timer.
-    pub(crate) fn timer_loop(&self) -> Option<TimerLoop> {
-        self.timer_loop
+    pub(crate) fn first_stuck_timer(&self) -> Option<StuckTimer> {
+        self.first_stuck_timer
     }
 
     /// Returns the number of unreplicated values that a node reported when it last left the cluster.
-    pub(crate) fn left_behind(&self, node: u32) -> u64 {
-        self.hosts[node].left_behind
+    pub(crate) fn unreplicated_keys_at_leave(&self, node: u32) -> u64 {
+        self.hosts[node].unreplicated_keys_at_leave
     }
 
     /// Returns the time of the next event, or `None` if no event is scheduled.
@@ -287,7 +287,7 @@ impl Sim {
         let Some((at, what)) = self.queue.pop() else { return false };
         self.now = at;
         self.totals.events += 1;
-        self.dispatch(what);
+        self.dispatch_event(what);
         self.drop_stale_timers();
         true
     }
@@ -320,24 +320,24 @@ impl Sim {
     /// no effect.
     pub fn apply(&mut self, act: Act) -> Result<(), ActError> {
         act.check(self.scenario.nodes)?;
-        self.finish_instant();
-        self.perform(&act)?;
+        self.handle_events_due_now();
+        self.execute_act(&act)?;
         self.totals.events += 1;
         self.drop_stale_timers();
-        self.acts_done.push(Timed { at_us: self.now.since(Instant::ZERO), act });
+        self.interactive_acts.push(Timed { at_us: self.now.since(Instant::ZERO), act });
         Ok(())
     }
 
     /// Handles the remaining events of the current instant, except actions.
-    fn finish_instant(&mut self) {
-        while self.queue.next_event_before_acts().is_some_and(|at| at <= self.now) {
+    fn handle_events_due_now(&mut self) {
+        while self.queue.next_time_unless_act().is_some_and(|at| at <= self.now) {
             self.step();
         }
     }
 
     /// Returns the actions applied with [`Sim::apply`], in order.
     pub fn acts_done(&self) -> &[Timed] {
-        &self.acts_done
+        &self.interactive_acts
     }
 
     /// Returns the scheduled actions that were not applicable at their time, with their errors.
@@ -355,7 +355,7 @@ impl Sim {
     /// run exactly.
     pub fn recorded(&self) -> Scenario {
         let mut scenario = self.scenario.clone();
-        scenario.acts.extend(self.acts_done.iter().cloned());
+        scenario.acts.extend(self.interactive_acts.iter().cloned());
         sort_by(&mut scenario.acts, |a, b| a.at_us.cmp(&b.at_us));
         scenario
     }
@@ -376,13 +376,13 @@ impl Sim {
             id: &host.id,
             up: host.engine.is_some(),
             paused: host.paused,
-            delay: host.delay,
+            delay: host.input_delay,
             waiting: host.inbox.len() as u32,
-            clock: host.clock.now(self.now),
-            clock_ahead_us: host.clock.error(self.now).0,
+            clock: host.clock.process_time_at(self.now),
+            clock_ahead_us: host.clock.offset_us_and_drift_ppm(self.now).0,
             generation: host.generation,
-            data_since: host.data_since,
-            promised: host.committed_store.as_ref(),
+            data_since: host.data_kept_since,
+            promised: host.committed_store_at_power_cut.as_ref(),
             engine: host.engine.as_ref(),
         }
     }
@@ -396,18 +396,18 @@ impl Sim {
     /// from the other. The two simulations share all other nodes, so a clone needs memory only for the
     /// returned ones.
     pub fn unshared<'a>(&'a self, copy: &'a Self) -> impl Iterator<Item = NodeView<'a>> {
-        self.hosts.unshared(&copy.hosts).map(|index| self.node(index))
+        self.hosts.indices_modified_since_clone(&copy.hosts).map(|index| self.node(index))
     }
 
     /// Returns the index of the node with the given name.
     pub fn index_of(&self, id: &NodeId) -> Option<u32> {
-        self.hosts.find(id)
+        self.hosts.index_of(id)
     }
 
     /// Returns the frames in flight, in the order in which they were sent. A lost frame is included until its
     /// arrival time.
     pub fn in_flight(&self) -> impl Iterator<Item = InFlight> {
-        self.connections.flights().map(|(id, flight)| InFlight::of(id, flight))
+        self.connections.frames_in_flight().map(|(id, flight)| InFlight::from_frame(id, flight))
     }
 
     /// Returns the hash of the trace so far. Identical runs have the same hash on every target.
@@ -422,13 +422,13 @@ impl Sim {
 
     /// Sets the maximum number of retained trace records. 0 retains none. Hashing is unaffected.
     pub fn keep_trace(&mut self, records_max: u32) {
-        self.tracer.keep(records_max);
+        self.tracer.set_records_max(records_max);
     }
 
     /// Removes and returns the retained trace records, oldest first. If records were dropped since the last
     /// call, the result starts with a `TraceEvent::Skipped` record that gives the number dropped.
     pub fn take_trace(&mut self) -> Vec<TraceRecord> {
-        self.tracer.take()
+        self.tracer.take_records()
     }
 
     /// Returns `true` if the path between two nodes is blocked in either direction.
@@ -445,36 +445,36 @@ impl Sim {
     /// separated only by a partition are not included. A path that is cut in both directions appears twice.
     #[doc(alias = "blocked_paths")]
     pub fn cut_ways(&self) -> impl Iterator<Item = (u32, u32)> {
-        self.connections.paths.cuts()
+        self.connections.paths.directed_cuts()
     }
 
     /// Returns the latency overrides set by `Act::DelayLink`, each as (lower node index, higher node index,
     /// latency).
     pub fn delayed_links(&self) -> impl Iterator<Item = (u32, u32, Latency)> {
-        self.connections.paths.delayed()
+        self.connections.paths.latency_overrides()
     }
 
     /// Returns `true` if all running nodes have the same store hash.
     pub fn is_converged(&self) -> bool {
-        let mut hashes = self.engines().map(|engine| engine.state().version().hash);
+        let mut hashes = self.running_engines().map(|engine| engine.state().version().hash);
         let first = hashes.next();
         hashes.all(|hash| Some(hash) == first)
     }
 
     /// Returns the propagation record of the latest write, or `None` before the first write.
     pub fn latest(&self) -> Option<&Watch> {
-        self.watches.back()
+        self.tracked_writes.back()
     }
 
     /// Sets the number of recent writes whose propagation is tracked. The default and minimum is 1.
     pub fn keep_watches(&mut self, watches: u32) {
-        self.watches_max = watches.max(1);
-        self.drop_old_watches();
+        self.tracked_writes_max = watches.max(1);
+        self.trim_tracked_writes();
     }
 
     /// Returns the propagation records of the tracked writes, oldest first.
     pub fn watches(&self) -> impl DoubleEndedIterator<Item = &Watch> {
-        self.watches.iter()
+        self.tracked_writes.iter()
     }
 
     /// Returns the number of running nodes that have the latest write.
@@ -489,7 +489,7 @@ impl Sim {
 
     /// Returns the number of running nodes.
     pub fn up(&self) -> u32 {
-        self.engines().count() as u32
+        self.running_engines().count() as u32
     }
 
     /// Returns the counters of the run so far.
@@ -500,12 +500,12 @@ impl Sim {
     /// Returns the number and total size of the messages that all nodes have sent with the given kind and
     /// cause.
     pub fn sent(&self, kind: MessageKind, cause: Cause) -> Tally {
-        self.sent[kind as usize][cause as usize]
+        self.sent_by_kind_and_cause[kind as usize][cause as usize]
     }
 
     /// Returns the number and total size of the messages of the given kind that all nodes have sent.
     pub fn sent_of_kind(&self, kind: MessageKind) -> Tally {
-        self.sent[kind as usize].iter().fold(Tally::default(), |sum, tally| Tally {
+        self.sent_by_kind_and_cause[kind as usize].iter().fold(Tally::default(), |sum, tally| Tally {
             messages: sum.messages + tally.messages,
             bytes: sum.bytes + tally.bytes,
         })
@@ -514,15 +514,15 @@ impl Sim {
     /// Returns `true` if a rumor or delta is in flight, or is waiting to be sent at any node.
     #[doc(alias = "has_pending_payload")]
     pub fn owes_payload(&self) -> bool {
-        self.payloads_in_flight > 0 || self.engines().any(|engine| engine.owes_payload())
+        self.payloads_in_flight > 0 || self.running_engines().any(|engine| engine.owes_payload())
     }
 
-    fn engines(&self) -> impl Iterator<Item = &Engine<Store>> {
+    fn running_engines(&self) -> impl Iterator<Item = &Engine<Store>> {
         self.hosts.iter().filter_map(|host| host.engine.as_ref())
     }
 }
 
 /// Returns the record of a node in the initial member list.
-fn first_record(host: &Host) -> Member {
+fn initial_member_record(host: &Host) -> Member {
     Member::new(host.id.clone(), Generation(1), Status::Alive, Some(host.address.clone()))
 }

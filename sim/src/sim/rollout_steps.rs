@@ -1,7 +1,7 @@
 //! Executes the [rollout steps](RolloutStep) of a scenario.
 
 use super::Sim;
-use super::rollouts::known_plan;
+use super::rollouts::latest_rollout_id;
 use crate::machine::{Consumer, MachineEvent, Timer};
 use crate::scenario::{RolloutStep, ScenarioError};
 use rumormill_core::rollout::{self, Proposal, StartError, Waves};
@@ -14,14 +14,14 @@ const SERVICE: &str = "app";
 impl Sim {
     /// Executes a validated step. After an error, the step has had no effect.
     pub(super) fn execute_rollout_step(&mut self, step: &RolloutStep) -> Result<(), ScenarioError> {
-        self.create_machines();
+        self.create_rollout_machines();
         match *step {
             RolloutStep::Deploy { ref nodes, ref key, command_us, check_us } => {
                 for node in (0..self.nodes()).filter(|node| nodes.is_empty() || nodes.contains(node)) {
-                    self.deploy(node, parse_key(key), command_us, check_us);
+                    self.deploy_consumer(node, parse_key(key), command_us, check_us);
                 }
             }
-            RolloutStep::Defect(ref defect) => self.environment.defects.push(defect.clone()),
+            RolloutStep::Defect(ref defect) => self.environment.value_defects.push(defect.clone()),
             RolloutStep::Start {
                 node,
                 ref key,
@@ -32,7 +32,7 @@ impl Sim {
                 without_unavailable,
             } => {
                 let key = parse_key(key);
-                let participants = self.participants(node, &key, without_unavailable)?;
+                let participants = self.rollout_participants(node, &key, without_unavailable)?;
                 let waves: Waves = waves.parse().expect("the step was validated");
                 let proposal = Proposal {
                     key,
@@ -47,15 +47,23 @@ impl Sim {
                 self.start_rollout(node, proposal)?;
             }
             RolloutStep::Abort { node, ref key } => {
+                let write = rollout::abort(
+                    &parse_key(key),
+                    "",
+                    self.store_for_rollout_command(node)?,
+                    self.node(node).clock,
+                );
                 let write =
-                    rollout::abort(&parse_key(key), "", self.command_store(node)?, self.node(node).clock);
-                let write = write.ok_or(ScenarioError::rollout("no rollout of the key is running"))?;
-                self.apply_protocol_write(node, write);
+                    write.ok_or(ScenarioError::from_rollout_message("no rollout of the key is running"))?;
+                self.apply_rollout_write(node, write);
             }
             RolloutStep::Purge { node, ref key } => {
-                for write in rollout::purge(&parse_key(key), self.command_store(node)?, self.node(node).clock)
-                {
-                    self.apply_protocol_write(node, write);
+                for write in rollout::purge(
+                    &parse_key(key),
+                    self.store_for_rollout_command(node)?,
+                    self.node(node).clock,
+                ) {
+                    self.apply_rollout_write(node, write);
                 }
             }
             RolloutStep::StopConsumer { node, consumer } => {
@@ -73,19 +81,19 @@ impl Sim {
             }
             RolloutStep::RelayOnly { node } => {
                 let (machine, _) = self.machine_mut(node);
-                machine.is_relay_only = true;
+                machine.only_relays_rollouts = true;
                 machine.agent = Default::default();
             }
             RolloutStep::FailMarks { node } => {
                 let (machine, _) = self.machine_mut(node);
-                machine.fails_to_save_marks = true;
+                machine.fails_to_save_start_marks = true;
             }
             RolloutStep::OmitRule(rule) => self.environment.omitted_rules.push(rule),
         }
         Ok(())
     }
 
-    fn deploy(&mut self, node: u32, key: Key, command_duration: Duration, check_interval: Duration) {
+    fn deploy_consumer(&mut self, node: u32, key: Key, command_duration: Duration, check_interval: Duration) {
         let first_check_us =
             hash::part("check", &[self.scenario.seed, node.into()]) % check_interval.as_micros();
         let (machine, mut context) = self.machine_mut(node);
@@ -94,48 +102,52 @@ impl Sim {
             consumer.start(&mut context);
         }
         machine.consumers.push(consumer);
-        machine.check_interval = check_interval;
+        machine.health_check_interval = check_interval;
         context.set_timer(Timer::CheckStart, Duration::from_micros(first_check_us));
     }
 
     fn require_consumer(&self, node: u32, consumer: u32) -> Result<(), ScenarioError> {
-        match self.machine_model(node) {
+        match self.rollout_machine(node) {
             Some(machine) if machine.is_powered_off => {
-                Err(ScenarioError::rollout("the machine has no power; restart it first"))
+                Err(ScenarioError::from_rollout_message("the machine has no power; restart it first"))
             }
             Some(machine) if (consumer as usize) < machine.consumers.len() => Ok(()),
-            _ => Err(ScenarioError::rollout("the machine has no such consumer; deploy it first")),
+            _ => {
+                Err(ScenarioError::from_rollout_message("the machine has no such consumer; deploy it first"))
+            }
         }
     }
 
     /// Returns the store of a node that accepts rollout commands.
-    fn command_store(&self, node: u32) -> Result<&Store, ScenarioError> {
-        if self.machine_model(node).is_some_and(|machine| machine.is_relay_only) {
-            return Err(ScenarioError::rollout("the node only relays rollouts; use another node"));
+    fn store_for_rollout_command(&self, node: u32) -> Result<&Store, ScenarioError> {
+        if self.rollout_machine(node).is_some_and(|machine| machine.only_relays_rollouts) {
+            return Err(ScenarioError::from_rollout_message(
+                "the node only relays rollouts; use another node",
+            ));
         }
-        self.ready_store(node)
-            .ok_or(ScenarioError::rollout("the node is not ready; wait, or use another node"))
+        self.store_if_ready(node)
+            .ok_or(ScenarioError::from_rollout_message("the node is not ready; wait, or use another node"))
     }
 
-    fn participants(
+    fn rollout_participants(
         &self,
         node: u32,
         key: &Key,
         without_unavailable: bool,
     ) -> Result<Vec<NodeId>, ScenarioError> {
-        self.command_store(node)?;
+        self.store_for_rollout_command(node)?;
         let mut participants = Vec::new();
         for (index, host) in (0..).zip(self.hosts.iter()) {
-            let Some(machine) = &host.machine else { continue };
+            let Some(machine) = &host.rollout_machine else { continue };
             if machine.consumers.iter().all(|consumer| consumer.key != *key) {
                 continue;
             }
             let has_consumer =
                 machine.consumers.iter().any(|consumer| consumer.key == *key && consumer.is_running());
-            if has_consumer && !machine.is_relay_only && self.can_reach(node, index) {
+            if has_consumer && !machine.only_relays_rollouts && self.can_reach(node, index) {
                 participants.push(host.id.clone());
             } else if !without_unavailable {
-                return Err(ScenarioError::rollout(
+                return Err(ScenarioError::from_rollout_message(
                     "a participant is unavailable; restart it, or heal the network",
                 ));
             }
@@ -144,13 +156,13 @@ impl Sim {
     }
 
     fn start_rollout(&mut self, node: u32, proposal: Proposal) -> Result<(), ScenarioError> {
-        let store = self.command_store(node)?;
-        let known = known_plan(store, &proposal.key);
+        let store = self.store_for_rollout_command(node)?;
+        let known = latest_rollout_id(store, &proposal.key);
         let value = proposal.value.clone();
         let (plan, write) =
             rollout::start(proposal, store, self.node(node).clock).map_err(describe_refusal)?;
         self.record_machine_event(node, MachineEvent::Planned { plan: Box::new(plan), value, known });
-        self.apply_protocol_write(node, write);
+        self.apply_rollout_write(node, write);
         Ok(())
     }
 }
@@ -160,7 +172,7 @@ fn parse_key(key: &str) -> Key {
 }
 
 fn describe_refusal(error: StartError) -> ScenarioError {
-    ScenarioError::rollout(match error {
+    ScenarioError::from_rollout_message(match error {
         StartError::Absent => "the node does not have the key; set a first value",
         StartError::Ineligible => "only a register without a TTL can be rolled out",
         StartError::KeyTooLong | StartError::TooLarge => "the key or the plan is too large for a rollout",

@@ -16,7 +16,7 @@ const WRITTEN_AT: [u64; 5] = [16, 18, 20, 22, 24];
 /// When the paused nodes resume, in seconds.
 const RESUMED_AT: u64 = 26;
 
-pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
+pub(super) fn generate_broadcast_scenario(seed: u64, picker: &mut Picker) -> Scenario {
     let (least, most) = picker.pick_weighted(&[(65, (4, 16)), (30, (17, 40)), (5, (41, 80))]);
     let nodes = picker.between_u32(least, most);
     let tuning = Tuning {
@@ -36,7 +36,7 @@ pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
         act(1, Act::Zones { sizes, latency: latency(picker) });
     }
     let count = picker.between_u32(0, (nodes / 4).min(3));
-    let paused = picker.sample(nodes, count);
+    let paused = picker.distinct_numbers(nodes, count);
     paused.iter().for_each(|node| act(PAUSED_AT, Act::Pause { node: *node }));
     let writers: Vec<u32> = (0..nodes).filter(|node| !paused.contains(node)).collect();
     for at_s in WRITTEN_AT {

@@ -7,24 +7,24 @@ use rumormill_core::Duration;
 /// Number of nodes, starting at index 0, that always stay public.
 const HUBS: u32 = 2;
 
-pub(super) fn add(scenario: &mut ExtendedScenario, picker: &mut Picker) {
+pub(super) fn add_random_conditions(scenario: &mut ExtendedScenario, picker: &mut Picker) {
     // The conditions change only while the other faults occur, so that the quiet period keeps its length.
     let last_act = scenario.base.acts.iter().map(|timed| timed.at_us).max().unwrap_or_default();
     if picker.chance(12) {
-        add_overload(scenario, picker, last_act);
+        add_cpu_overload(scenario, picker, last_act);
     }
     if scenario.base.nodes <= HUBS {
         return;
     }
     if picker.chance(20) {
-        add_outbound_only(scenario, picker, last_act);
+        add_outbound_only_nodes(scenario, picker, last_act);
     } else if picker.chance(10) {
-        add_private_sites(scenario, picker, last_act);
+        add_temporary_nat(scenario, picker, last_act);
     }
 }
 
 /// Adds a period in which the gossip rounds alone need between a tenth of the processor and three times its capacity.
-fn add_overload(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+fn add_cpu_overload(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
     // An idle round costs a timer, a request and a response at both ends, and three wake-ups.
     let saturating = scenario.base.tuning.interval_us / (8 * u64::from(scenario.base.nodes));
     let message_us = saturating * picker.between(10, 300) / 100;
@@ -34,7 +34,7 @@ fn add_overload(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: 
     scenario.schedule(end, Condition::SharedCpu { message_us: Duration::ZERO, handshake_us: Duration::ZERO });
 }
 
-fn add_outbound_only(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+fn add_outbound_only_nodes(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
     let routers_fail = picker.chance(40);
     // The nodes with the lowest indices are the seeds of all others.
     let first = picker.between_u32(HUBS, scenario.base.nodes - 1);
@@ -52,7 +52,7 @@ fn add_outbound_only(scenario: &mut ExtendedScenario, picker: &mut Picker, last_
 }
 
 /// Temporarily puts nodes that advertise an address behind routers.
-fn add_private_sites(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
+fn add_temporary_nat(scenario: &mut ExtendedScenario, picker: &mut Picker, last_act: Duration) {
     let first = picker.between_u32(HUBS, scenario.base.nodes - 1);
     let nodes: Vec<u32> = (first..scenario.base.nodes).collect();
     let since = if picker.chance(50) { Duration::ZERO } else { random_time(picker, last_act) };

@@ -28,8 +28,8 @@ use rumormill_core::{Duration, Strategy, Tuning};
 /// A scenario under construction.
 struct ScenarioDraft {
     /// Whether the faults are limited to stopping and restarting nodes.
-    only_restarts: bool,
-    nodes: u32,
+    has_only_restart_faults: bool,
+    node_count: u32,
     tuning: Tuning,
     network: Network,
     /// End of the period in which faults and writes occur.
@@ -38,7 +38,7 @@ struct ScenarioDraft {
 }
 
 impl ScenarioDraft {
-    fn act(&mut self, at_us: Duration, act: Act) {
+    fn add_act(&mut self, at_us: Duration, act: Act) {
         self.acts.push(Timed { at_us, act });
     }
 }
@@ -47,43 +47,43 @@ impl ScenarioDraft {
 pub fn scenario(seed: u64) -> Scenario {
     let mut picker = Picker::new("rolling", seed);
     if picker.chance(8) {
-        return rolling::scenario(seed, &mut picker);
+        return rolling::generate_rolling_restart_scenario(seed, &mut picker);
     }
     if picker.chance(5) {
         return broadcast_scenario(seed);
     }
     if picker.chance(4) {
-        return outage::scenario(seed, &mut picker);
+        return outage::generate_outage_scenario(seed, &mut picker);
     }
-    draw(seed, Picker::new("swarm", seed), false)
+    generate_scenario(seed, Picker::new("swarm", seed), false)
 }
 
 /// Like [`scenario`], but about a third of the seeds also have overload, NAT routers or outbound-only nodes.
 pub fn extended_scenario(seed: u64) -> ExtendedScenario {
     let mut scenario = scenario(seed).into();
-    conditions::add(&mut scenario, &mut Picker::new("conditions", seed));
+    conditions::add_random_conditions(&mut scenario, &mut Picker::new("conditions", seed));
     scenario
 }
 
 /// Generates a scenario with staged rollouts.
 pub fn rollout_scenario(seed: u64) -> ExtendedScenario {
-    rollouts::scenario(seed)
+    rollouts::generate_rollout_scenario(seed)
 }
 
 /// Generates a scenario that tests the broadcast of writes with various link limits, zones and paused nodes.
 pub(crate) fn broadcast_scenario(seed: u64) -> Scenario {
-    broadcast::scenario(seed, &mut Picker::new("broadcast", seed))
+    broadcast::generate_broadcast_scenario(seed, &mut Picker::new("broadcast", seed))
 }
 
 /// Generates a scenario with thousands of keys, which takes seconds to run.
 pub fn large_scenario(seed: u64) -> Scenario {
-    draw(seed, Picker::new("large", seed), true)
+    generate_scenario(seed, Picker::new("large", seed), true)
 }
 
 /// Generates a scenario in which all nodes lose power at about the same time and restart from their disks.
 pub fn power_scenario(seed: u64) -> Scenario {
-    let mut scenario = draw(seed, Picker::new("power", seed), false);
-    faults::power_cuts(&mut scenario, &mut Picker::new("cuts", seed));
+    let mut scenario = generate_scenario(seed, Picker::new("power", seed), false);
+    faults::add_power_cuts(&mut scenario, &mut Picker::new("cuts", seed));
     Scenario { name: format!("power-{seed}"), ..scenario }
 }
 
@@ -94,7 +94,7 @@ pub fn cut_scenario(seed: u64) -> Scenario {
     let count = picker.between_u32(1, nodes / 2);
     let at = Duration::from_secs(5);
     let lasts = Duration::from_millis(picker.between(5_000, 200_000));
-    let group = picker.sample(nodes, count);
+    let group = picker.distinct_numbers(nodes, count);
     let acts = [(at, Act::Partition { groups: vec![group] }), (at + lasts, Act::Heal)];
     Scenario {
         name: format!("cut-{seed}"),
@@ -106,32 +106,39 @@ pub fn cut_scenario(seed: u64) -> Scenario {
     }
 }
 
-fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
-    let nodes = setup::nodes(&mut picker);
-    let network = setup::network(&mut picker);
-    let tuning = setup::tuning(&mut picker, nodes, network);
-    let only_restarts = picker.chance(15);
+fn generate_scenario(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
+    let nodes = setup::random_node_count(&mut picker);
+    let network = setup::random_network(&mut picker);
+    let tuning = setup::random_tuning(&mut picker, nodes, network);
+    let has_only_restart_faults = picker.chance(15);
     let (tuning, network) =
-        if only_restarts { setup::lossless_setup(&mut picker, tuning) } else { (tuning, network) };
+        if has_only_restart_faults { setup::lossless_setup(&mut picker, tuning) } else { (tuning, network) };
     let rounds = picker.between(8, 30);
     let faults_until = tuning.interval_us * rounds + Duration::from_secs(picker.between(1, 12));
-    let mut plan = ScenarioDraft { only_restarts, nodes, tuning, network, faults_until, acts: Vec::new() };
-    work::writes(&mut plan, &mut picker);
+    let mut draft = ScenarioDraft {
+        has_only_restart_faults,
+        node_count: nodes,
+        tuning,
+        network,
+        faults_until,
+        acts: Vec::new(),
+    };
+    work::add_conflicting_writes(&mut draft, &mut picker);
     if is_large {
-        work::many_writes(&mut plan, &mut picker);
+        work::add_writes_to_many_keys(&mut draft, &mut picker);
     }
-    faults::faults(&mut plan, &mut picker);
-    faults::zones(&mut plan, &mut Picker::new("zones", seed));
-    let limits = setup::limits(&mut picker, is_large);
+    faults::add_random_faults(&mut draft, &mut picker);
+    faults::maybe_add_zones(&mut draft, &mut Picker::new("zones", seed));
+    let limits = setup::random_store_limits(&mut picker, is_large);
     let ahead = if picker.chance(15) { picker.between_u32(1, nodes - 1) } else { 0 };
     let start = if picker.chance(30) { Start::Join } else { Start::Known };
-    let quiet_from = end_faults(&mut plan, &mut picker);
-    work::services(&mut plan, &mut picker);
-    let bounds = Bounds::of(&plan.tuning, &plan.network, nodes, quiet_from);
-    let forget = plan.tuning.forget_us;
+    let quiet_from = end_faults_and_enable_repair(&mut draft, &mut picker);
+    work::maybe_add_service_updates(&mut draft, &mut picker);
+    let bounds = Bounds::of(&draft.tuning, &draft.network, nodes, quiet_from);
+    let forget = draft.tuning.forget_us;
     let forget = if forget < Duration::from_secs(60) { forget } else { Duration::ZERO };
     let quiet = bounds.map_or(Duration::ZERO, |bounds| bounds.equal + forget);
-    plan.acts.sort_by_key(|timed| timed.at_us);
+    draft.acts.sort_by_key(|timed| timed.at_us);
     Scenario {
         name: format!("{}-{seed}", if is_large { "large" } else { "swarm" }),
         seed,
@@ -141,7 +148,7 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
         limits,
         ahead,
         start,
-        acts: plan.acts,
+        acts: draft.acts,
         until_us: quiet_from + quiet + Duration::from_secs(1),
         ..Scenario::default()
     }
@@ -149,17 +156,17 @@ fn draw(seed: u64, mut picker: Picker, is_large: bool) -> Scenario {
 
 /// Adds actions that end all faults and enable anti-entropy repair, so that the cluster can converge. Returns
 /// the time of the last action.
-fn end_faults(plan: &mut ScenarioDraft, picker: &mut Picker) -> Duration {
-    let at = plan.faults_until;
-    faults::end(plan, picker, at);
-    let tuned = plan.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
-    if tuned || !plan.tuning.strategy.repairs() {
+fn end_faults_and_enable_repair(draft: &mut ScenarioDraft, picker: &mut Picker) -> Duration {
+    let at = draft.faults_until;
+    faults::end_active_faults(draft, picker, at);
+    let tuned = draft.acts.iter().any(|timed| matches!(timed.act, Act::Tune(_)));
+    if tuned || !draft.tuning.strategy.repairs() {
         // The `tree` strategy has no anti-entropy repair and may never converge after a lost message, so
         // switch to `hybrid`.
-        if !plan.tuning.strategy.repairs() {
-            plan.tuning.strategy = Strategy::Hybrid;
+        if !draft.tuning.strategy.repairs() {
+            draft.tuning.strategy = Strategy::Hybrid;
         }
-        plan.act(at, Act::Tune(plan.tuning));
+        draft.add_act(at, Act::Tune(draft.tuning));
     }
     at
 }

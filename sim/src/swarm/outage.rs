@@ -12,7 +12,7 @@ const PUBLISHED_AT: u64 = 1;
 /// When the nodes crash, in seconds. Their services have been replicated by then.
 const CRASHED_AT: u64 = 3;
 
-pub(super) fn scenario(seed: u64, picker: &mut Picker) -> Scenario {
+pub(super) fn generate_outage_scenario(seed: u64, picker: &mut Picker) -> Scenario {
     // In a small cluster, a restart leaves a node alone. In a large one, member lists are compared in parts.
     let nodes = picker.pick(&[3, 3, 4, 5, 8, 20]);
     let survivors = picker.between_u32(2, (nodes - 1).min(4));

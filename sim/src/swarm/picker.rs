@@ -40,7 +40,7 @@ impl Picker {
     }
 
     /// Returns `count` distinct numbers below `bound`.
-    pub(super) fn sample(&mut self, bound: u32, count: u32) -> Vec<u32> {
+    pub(super) fn distinct_numbers(&mut self, bound: u32, count: u32) -> Vec<u32> {
         self.0.sample(bound, count)
     }
 

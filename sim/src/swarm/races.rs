@@ -9,9 +9,14 @@ use crate::sim::Sim;
 use rumormill_core::{Duration, Instant};
 
 /// Disturbs one write before `until`, and lets operators race with it on `key`.
-pub(super) fn add(scenario: &mut ExtendedScenario, key: &str, until: Duration, picker: &mut Picker) {
+pub(super) fn add_faults_racing_rollout_write(
+    scenario: &mut ExtendedScenario,
+    key: &str,
+    until: Duration,
+    picker: &mut Picker,
+) {
     let mut sim = dry_run(scenario, until);
-    let Some(write) = choose_write(&sim.take_machine_records(), picker) else { return };
+    let Some(write) = choose_rollout_write(&sim.take_machine_records(), picker) else { return };
     let writer = write.node;
     let at = write.at.since(Instant::ZERO) + Duration::from_micros(picker.pick(&[1, 5_000, 30_000, 100_000]));
     let end = at + Duration::from_millis(picker.pick(&[10, 1_500, 6_000]));
@@ -63,7 +68,7 @@ fn dry_run(scenario: &ExtendedScenario, until: Duration) -> Sim {
 }
 
 /// Returns a write of the protocol, preferably a commit.
-fn choose_write(records: &[MachineRecord], picker: &mut Picker) -> Option<MachineRecord> {
+fn choose_rollout_write(records: &[MachineRecord], picker: &mut Picker) -> Option<MachineRecord> {
     let mut candidates = Vec::new();
     for record in records {
         match record.event {

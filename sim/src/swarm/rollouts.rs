@@ -5,7 +5,7 @@
 //! the protocol.
 
 use super::picker::Picker;
-use super::{ScenarioDraft, conditions, end_faults, faults, races, setup};
+use super::{ScenarioDraft, conditions, end_faults_and_enable_repair, faults, races, setup};
 use crate::checkers::Bounds;
 use crate::scenario::{
     Act, Condition, Defect, ExtendedScenario, RolloutStep, Scenario, Symptom, TimedCondition,
@@ -20,7 +20,7 @@ const OTHER_KEY: &str = "limits";
 /// The time by which the nodes are usually ready and have the first values.
 const FIRST_START: Duration = Duration::from_secs(2);
 
-struct Generator {
+struct RolloutScenarioGenerator {
     picker: Picker,
     draft: ScenarioDraft,
     conditions: Vec<TimedCondition>,
@@ -28,12 +28,12 @@ struct Generator {
     soak: Duration,
 }
 
-pub(super) fn scenario(seed: u64) -> ExtendedScenario {
-    let mut generator = Generator::new(Picker::new("rollouts", seed));
+pub(super) fn generate_rollout_scenario(seed: u64) -> ExtendedScenario {
+    let mut generator = RolloutScenarioGenerator::new(Picker::new("rollouts", seed));
     let has_faults = generator.picker.chance(75);
     let has_race = generator.picker.chance(if has_faults { 30 } else { 70 });
     let ample_deadline = generator.ample_deadline();
-    generator.deploy();
+    generator.deploy_consumers();
     generator.skew_clocks();
     if has_faults {
         generator.add_contested_rollouts();
@@ -41,16 +41,16 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     } else {
         generator.add_good_rollouts(if has_race { Duration::from_secs(25) } else { ample_deadline });
     }
-    let Generator { mut picker, mut draft, mut conditions, .. } = generator;
+    let RolloutScenarioGenerator { mut picker, mut draft, mut conditions, .. } = generator;
     draft.acts.sort_by_key(|timed| timed.at_us);
     conditions.sort_by_key(|timed| timed.at_us);
     let base = Scenario {
         name: format!("rollouts-{seed}"),
         seed,
-        nodes: draft.nodes,
+        nodes: draft.node_count,
         tuning: draft.tuning,
         network: draft.network,
-        limits: setup::limits(&mut picker, false),
+        limits: setup::random_store_limits(&mut picker, false),
         acts: draft.acts,
         // This exceeds all liveness deadlines. A run normally settles within two minutes.
         until_us: ample_deadline * 3,
@@ -58,28 +58,28 @@ pub(super) fn scenario(seed: u64) -> ExtendedScenario {
     };
     let mut scenario = ExtendedScenario { base, conditions };
     if has_faults && picker.chance(20) {
-        conditions::add(&mut scenario, &mut picker);
+        conditions::add_random_conditions(&mut scenario, &mut picker);
     }
     if has_race {
-        races::add(&mut scenario, MAIN_KEY, draft.faults_until, &mut picker);
+        races::add_faults_racing_rollout_write(&mut scenario, MAIN_KEY, draft.faults_until, &mut picker);
     }
     scenario
 }
 
-impl Generator {
+impl RolloutScenarioGenerator {
     fn new(mut picker: Picker) -> Self {
         let nodes = picker.between_u32(3, 6);
-        let network = setup::network(&mut picker);
-        let mut tuning = setup::tuning(&mut picker, nodes, network);
+        let network = setup::random_network(&mut picker);
+        let mut tuning = setup::random_tuning(&mut picker, nodes, network);
         // Frequent rounds would make a seed expensive, and the other swarms cover them.
         while tuning.interval_us < Duration::from_millis(500) || tuning.strategy == Strategy::Tree {
-            tuning = setup::tuning(&mut picker, nodes, network);
+            tuning = setup::random_tuning(&mut picker, nodes, network);
         }
         let faults_until = Duration::from_secs(picker.between(8, 25));
         Self {
             draft: ScenarioDraft {
-                only_restarts: false,
-                nodes,
+                has_only_restart_faults: false,
+                node_count: nodes,
                 tuning,
                 network,
                 faults_until,
@@ -95,15 +95,16 @@ impl Generator {
     /// Returns a deadline that three waves meet even with the slowest permitted replication.
     fn ample_deadline(&self) -> Duration {
         let draft = &self.draft;
-        let bounds = Bounds::of(&draft.tuning, &draft.network, draft.nodes, draft.faults_until);
+        let bounds = Bounds::of(&draft.tuning, &draft.network, draft.node_count, draft.faults_until);
         (bounds.expect("the generated settings converge").equal + Duration::from_secs(15)) * 4
     }
 
-    fn deploy(&mut self) {
+    fn deploy_consumers(&mut self) {
         let check_us = Duration::from_millis(self.picker.pick(&[500, 1_000, 2_000]));
         for key in self.keys {
             let node = self.random_node();
-            self.draft.act(Duration::ZERO, Act::Set { node, key: key.to_string(), value: "first".into() });
+            self.draft
+                .add_act(Duration::ZERO, Act::Set { node, key: key.to_string(), value: "first".into() });
             for _ in 0..self.picker.pick(&[1, 1, 2, 3]) {
                 let nodes = self.random_nodes();
                 let command_us = Duration::from_millis(self.picker.pick(&[1, 50, 50, 400, 2_500]));
@@ -123,7 +124,7 @@ impl Generator {
     fn add_good_rollouts(&mut self, deadline: Duration) {
         let mut at = FIRST_START;
         while at < self.draft.faults_until {
-            self.add_start(at, deadline);
+            self.add_rollout_start(at, deadline);
             at = at + Duration::from_millis(self.picker.between(300, 2_000));
         }
     }
@@ -132,9 +133,9 @@ impl Generator {
         let mut at = FIRST_START;
         for _ in 0..self.picker.between(1, 6) {
             let deadline = self.soak * 3 + Duration::from_secs(self.picker.pick(&[3, 10, 20]));
-            let value = self.add_start(at, deadline);
+            let value = self.add_rollout_start(at, deadline);
             if self.picker.chance(45) {
-                self.add_defect(value);
+                self.add_value_defect(value);
             }
             // Otherwise the next start is concurrent.
             if self.picker.chance(80) {
@@ -147,7 +148,7 @@ impl Generator {
     }
 
     /// Adds a start command, and returns its unique value.
-    fn add_start(&mut self, at: Duration, deadline_us: Duration) -> String {
+    fn add_rollout_start(&mut self, at: Duration, deadline_us: Duration) -> String {
         let value = format!("staged-{:03}", self.conditions.len());
         let step = RolloutStep::Start {
             node: self.random_node(),
@@ -162,7 +163,7 @@ impl Generator {
         value
     }
 
-    fn add_defect(&mut self, prefix: String) {
+    fn add_value_defect(&mut self, prefix: String) {
         let symptom = self.picker.pick_weighted(&[
             (2, Symptom::FailsChecks),
             (1, Symptom::Rejected),
@@ -183,9 +184,9 @@ impl Generator {
         match self.picker.between(1, 14) {
             1..=4 => {
                 let value = format!("plain-{}", self.draft.acts.len()).into();
-                self.draft.act(at, Act::Set { node, key, value });
+                self.draft.add_act(at, Act::Set { node, key, value });
             }
-            5..=6 => self.draft.act(at, Act::Delete { node, key }),
+            5..=6 => self.draft.add_act(at, Act::Delete { node, key }),
             7..=8 => self.schedule(at, RolloutStep::Abort { node, key }),
             9 => self.schedule(at, RolloutStep::Purge { node, key }),
             10 => self.schedule(at, RolloutStep::FailMarks { node }),
@@ -200,16 +201,16 @@ impl Generator {
 
     fn skew_clocks(&mut self) {
         if self.picker.chance(50) {
-            for node in 0..self.draft.nodes {
+            for node in 0..self.draft.node_count {
                 let skew_us = self.picker.between(0, 29_000_000) as i64;
-                self.draft.act(Duration::ZERO, Act::Clock { node, skew_us });
+                self.draft.add_act(Duration::ZERO, Act::Clock { node, skew_us });
             }
         }
     }
 
     fn add_cluster_faults(&mut self) {
-        faults::faults(&mut self.draft, &mut self.picker);
-        end_faults(&mut self.draft, &mut self.picker);
+        faults::add_random_faults(&mut self.draft, &mut self.picker);
+        end_faults_and_enable_repair(&mut self.draft, &mut self.picker);
         for timed in &mut self.draft.acts {
             if let Act::Crash { node } = timed.act
                 && self.picker.chance(30)
@@ -230,7 +231,7 @@ impl Generator {
     }
 
     fn random_node(&mut self) -> u32 {
-        self.picker.between_u32(0, self.draft.nodes - 1)
+        self.picker.between_u32(0, self.draft.node_count - 1)
     }
 
     /// Returns some nodes, or more often the empty list, which selects all.
@@ -238,7 +239,7 @@ impl Generator {
         if self.picker.chance(60) {
             return Vec::new();
         }
-        let count = self.picker.between_u32(1, self.draft.nodes - 1);
-        self.picker.sample(self.draft.nodes, count)
+        let count = self.picker.between_u32(1, self.draft.node_count - 1);
+        self.picker.distinct_numbers(self.draft.node_count, count)
     }
 }

@@ -8,12 +8,12 @@ use rumormill_core::{Duration, LimiterConfig, Mode, Strategy, Tuning};
 
 /// Chooses a cluster size. Small sizes are preferred, because most bugs need few nodes and small runs are
 /// cheap.
-pub(super) fn nodes(picker: &mut Picker) -> u32 {
+pub(super) fn random_node_count(picker: &mut Picker) -> u32 {
     let (least, most) = picker.pick_weighted(&[(20, (2, 3)), (72, (4, 8)), (7, (9, 16)), (1, (20, 40))]);
     picker.between_u32(least, most)
 }
 
-pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tuning {
+pub(super) fn random_tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tuning {
     let interval_us = Duration::from_millis(picker.pick(&[100, 250, 500, 1_000, 1_000, 2_000]));
     // The probe timeout must exceed the round-trip time, or members would be suspected permanently.
     let probe_us = (interval_us * picker.pick(&[1, 1, 2])).max(network.latency.longest() * 5);
@@ -31,7 +31,7 @@ pub(super) fn tuning(picker: &mut Picker, nodes: u32, network: Network) -> Tunin
         jitter_percent: picker.pick(&[0, 10, 10, 40]),
         arity: picker.pick_weighted(&[(10, 1), (60, 2), (20, 3), (10, 5)]),
         cycles: picker.chance(85),
-        limiter: limiter(picker, interval_us),
+        limiter: random_rate_limiter(picker, interval_us),
         probe_us,
         indirect_probes: picker.pick(&[0, 1, 3, 3, 3]),
         suspicion_mult: picker.pick(&[1, 2, 2, 4]),
@@ -53,7 +53,7 @@ pub(super) fn lossless_setup(picker: &mut Picker, tuning: Tuning) -> (Tuning, Ne
     (Tuning { forget_us, limiter, ..tuning }, Network { latency, ..Network::default() })
 }
 
-fn limiter(picker: &mut Picker, interval_us: Duration) -> LimiterConfig {
+fn random_rate_limiter(picker: &mut Picker, interval_us: Duration) -> LimiterConfig {
     let per_interval = picker.between_u32(12, 40);
     let reserve = picker.between_u32(1, 6);
     let window = LimiterConfig::Window { tokens: per_interval * 2, period_us: interval_us * 2, reserve };
@@ -70,7 +70,7 @@ fn limiter(picker: &mut Picker, interval_us: Duration) -> LimiterConfig {
 
 /// Chooses store limits that are small enough for a few writes to reach them. Large scenarios get higher
 /// limits, because repairing an empty store would otherwise take minutes.
-pub(super) fn limits(picker: &mut Picker, is_large: bool) -> Limits {
+pub(super) fn random_store_limits(picker: &mut Picker, is_large: bool) -> Limits {
     let usual = Limits::default();
     if picker.chance(40) {
         return usual;
@@ -92,7 +92,7 @@ pub(super) fn limits(picker: &mut Picker, is_large: bool) -> Limits {
     }
 }
 
-pub(super) fn network(picker: &mut Picker) -> Network {
+pub(super) fn random_network(picker: &mut Picker) -> Network {
     let ms = Duration::from_millis;
     let even = Latency::Uniform { min_us: ms(1), max_us: ms(picker.between(5, 200)) };
     let tail =
@@ -106,7 +106,7 @@ pub(super) fn network(picker: &mut Picker) -> Network {
 }
 
 /// Returns degraded network conditions for a temporary fault.
-pub(super) fn bad_network(picker: &mut Picker, usual: Network) -> Network {
+pub(super) fn random_degraded_network(picker: &mut Picker, usual: Network) -> Network {
     let slow = Latency::Fixed(Duration::from_millis(picker.between(100, 2_000)));
     Network {
         latency: if picker.chance(40) { slow } else { usual.latency },

@@ -1,9 +1,11 @@
 //! Checks that every write of a long sequence reaches every node.
 
-use super::{Row, Table, format_or_never, run_until_true, since, write_traffic, yes_or_no};
+use super::{
+    Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since, yes_or_no,
+};
 use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
-use crate::steady::settle;
+use crate::steady::run_until_links_established;
 use rumormill_core::rng::Rng;
 use rumormill_core::store::Key;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
@@ -28,8 +30,8 @@ pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u6
     sim.keep_trace(0);
     sim.set_hashing(false);
     let mut rng = Rng::new(hash::part("arrival", &[seed]));
-    settle(&mut sim);
-    let before = write_traffic(&sim);
+    run_until_links_established(&mut sim);
+    let before = traffic_caused_by_writes(&sim);
     for n in 0..updates {
         let node = rng.below(nodes.into()) as u32;
         let write = Act::Set { node, key: format!("u{n}"), value: n.into() };
@@ -37,7 +39,7 @@ pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u6
         sim.run_until(sim.now() + Duration::from_millis(1), u32::MAX);
     }
     let took = run_until_true(&mut sim, Duration::from_secs(120), Sim::is_converged);
-    let messages = since(write_traffic(&sim), before).messages;
+    let messages = traffic_since(traffic_caused_by_writes(&sim), before).messages;
     let keys: Vec<Key> = (0..updates).map(|n| Key::new(&format!("u{n}")).expect("a short key")).collect();
     let lacking = |engine: &rumormill_core::Engine<rumormill_core::Store>| {
         keys.iter().filter(|key| engine.state().register(key).is_none()).count() as u64
@@ -46,10 +48,10 @@ pub fn run(nodes: u32, updates: u32, strategy: Strategy, loss_ppm: u32, seed: u6
     Arrival { missing, took, messages }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn write_delivery_table() -> Table {
     let mut rows = Vec::new();
     for strategy in [Strategy::Hybrid, Strategy::Plumtree] {
-        rows.extend([10, 50, 100].map(|nodes| row(nodes, strategy)));
+        rows.extend([10, 50, 100].map(|nodes| write_delivery_row(nodes, strategy)));
     }
     Table {
         name: "arrival",
@@ -69,7 +71,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(nodes: u32, strategy: Strategy) -> Row {
+fn write_delivery_row(nodes: u32, strategy: Strategy) -> Row {
     Box::new(move || {
         let arrival = run(nodes, 10_000, strategy, 0, 1);
         vec![

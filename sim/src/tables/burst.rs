@@ -14,7 +14,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Simulates a burst of writes, and returns the time that each write took to reach each other node, in
 /// ascending order.
-fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
+fn measure_burst_latencies(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     let tuning = Tuning { strategy, ..Tuning::default() };
     let mut sim = Sim::new(Scenario { name: "burst".into(), nodes, tuning, ..Scenario::default() })
         .expect("a valid scenario");
@@ -23,7 +23,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     sim.run_until(sim.now() + Duration::from_secs(30), u32::MAX);
     let start = sim.now();
     let mut written: Vec<(Key, Instant)> = Vec::new();
-    // For each node, the indices in `write_target` of the writes that it has not received yet.
+    // For each node, the indices in `written` of the writes that it has not received yet.
     let mut lacking: Vec<Vec<u32>> = vec![Vec::new(); nodes as usize];
     let mut took = Vec::new();
     while (written.len() < nodes as usize || lacking.iter().any(|lacks| !lacks.is_empty()))
@@ -54,7 +54,7 @@ fn run(nodes: u32, strategy: Strategy) -> Vec<Duration> {
     took
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn write_burst_table() -> Table {
     Table {
         name: "burst",
         title: "A burst of writes from all nodes",
@@ -66,17 +66,17 @@ pub(super) fn table() -> Table {
                 (bytevader/kinship, `docs/results/digest.md`).",
         columns: &["strategy", "nodes", "p50 latency (s)", "p99 latency (s)", "max latency (s)"],
         rows: vec![
-            row(Strategy::Hybrid, 100),
-            row(Strategy::Plumtree, 100),
-            row(Strategy::Hybrid, 1_000),
-            row(Strategy::Plumtree, 1_000),
+            write_burst_row(Strategy::Hybrid, 100),
+            write_burst_row(Strategy::Plumtree, 100),
+            write_burst_row(Strategy::Hybrid, 1_000),
+            write_burst_row(Strategy::Plumtree, 1_000),
         ],
     }
 }
 
-fn row(strategy: Strategy, nodes: u32) -> Row {
+fn write_burst_row(strategy: Strategy, nodes: u32) -> Row {
     Box::new(move || {
-        let took = run(nodes, strategy);
+        let took = measure_burst_latencies(nodes, strategy);
         let all = nodes as usize * (nodes as usize - 1);
         let seconds = |percent: usize| match took.get((all * percent).div_ceil(100) - 1) {
             Some(took) => format!("{:.2}", took.as_millis() as f64 / 1_000.0),

@@ -1,7 +1,7 @@
 //! Time to detect a killed process or an unresponsive machine, under the network conditions for which other
 //! libraries have published figures.
 
-use super::detection::observe_failure;
+use super::detection::measure_suspect_and_down_times;
 use super::{Row, Table};
 use crate::latency::Latency;
 use crate::scenario::{Act, Network, Scenario};
@@ -14,7 +14,7 @@ const RUNS: u64 = 30;
 
 /// Applies the failure `act` in `RUNS` simulations. Returns the time that each node took to mark the failed
 /// member as down, in ascending order.
-fn detection_times(act: Act) -> Vec<Duration> {
+fn measure_failure_detection_times(act: Act) -> Vec<Duration> {
     let ms = Duration::from_millis;
     let latency = Latency::Uniform { min_us: ms(1), max_us: ms(3) };
     let network = Network { latency, loss_ppm: 10_000, ..Network::default() };
@@ -24,17 +24,17 @@ fn detection_times(act: Act) -> Vec<Duration> {
         sim.set_hashing(false);
         sim.keep_trace(u32::MAX);
         sim.run_until(sim.now() + Duration::from_secs(10), u32::MAX);
-        observe_failure(&mut sim, act.clone(), NODES / 2).1
+        measure_suspect_and_down_times(&mut sim, act.clone(), NODES / 2).1
     };
     let mut times: Vec<Duration> = (1..=RUNS).flat_map(run).collect();
     times.sort();
     times
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn crash_detection_table() -> Table {
     let row = |what: &'static str, act: Act| -> Row {
         Box::new(move || {
-            let times = detection_times(act.clone());
+            let times = measure_failure_detection_times(act.clone());
             let at = |percent: usize| times.get(times.len() * percent / 100);
             let cell = |percent| {
                 at(percent).map_or("–".into(), |time| format!("{:.2}", time.as_millis() as f64 / 1e3))

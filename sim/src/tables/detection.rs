@@ -63,7 +63,7 @@ pub enum Processes {
 
 impl Processes {
     /// Returns the number of impaired members.
-    fn impaired_count(self) -> u32 {
+    fn impaired_member_count(self) -> u32 {
         match self {
             Self::Steady => 0,
             Self::Blocked { count, .. } | Self::Far { count, .. } => count,
@@ -91,7 +91,7 @@ pub fn run(tuning: Tuning, loss_ppm: u32, processes: Processes, seeds: u64) -> D
         sim.set_hashing(false);
         count_false_positives(&mut sim, processes, &mut all);
         if processes == Processes::Steady {
-            measure_detection(&mut sim, &mut all);
+            measure_crash_detection(&mut sim, &mut all);
         }
     }
     all
@@ -101,7 +101,7 @@ fn count_false_positives(sim: &mut Sim, processes: Processes, found: &mut Detect
     let end = sim.now() + OBSERVATION_PERIOD;
     let before = sim.totals().messages;
     let mut false_positives = FalsePositives::default();
-    let impaired_count = processes.impaired_count() as usize;
+    let impaired_count = processes.impaired_member_count() as usize;
     let healthy: BTreeSet<NodeId> = sim.iter().skip(impaired_count).map(|node| node.id.clone()).collect();
     if let Processes::Far { count, latency } = processes {
         let latency = Some(Latency::Fixed(latency));
@@ -119,43 +119,44 @@ fn count_false_positives(sim: &mut Sim, processes: Processes, found: &mut Detect
             (0..count).for_each(|node| sim.apply(Act::Resume { node }).expect("the node is paused"));
         }
         sim.run_until(sim.now() + Duration::from_secs(2), u32::MAX);
-        false_positives.read(sim, &healthy);
+        false_positives.collect_from_trace(sim, &healthy);
     }
     found.messages += sim.totals().messages - before;
-    found.suspicions += false_positives.suspected.len() as u64;
-    found.deaths += false_positives.dead.len() as u64;
-    found.doubted += false_positives.doubted.len() as u64;
+    found.suspicions += false_positives.healthy_suspected.len() as u64;
+    found.deaths += false_positives.healthy_marked_down.len() as u64;
+    found.doubted += false_positives.impaired_suspected.len() as u64;
 }
 
-/// The incarnations of running members that were suspected or marked as down. `suspected` and `dead` cover
-/// healthy members, and `doubted` and `given_up` cover impaired ones.
+/// The incarnations of running members that were suspected or marked as down.
 #[derive(Default)]
 pub(super) struct FalsePositives {
-    pub(super) suspected: BTreeSet<(NodeId, u64)>,
-    pub(super) dead: BTreeSet<(NodeId, u64)>,
-    pub(super) doubted: BTreeSet<(NodeId, u64)>,
-    pub(super) given_up: BTreeSet<(NodeId, u64)>,
+    pub(super) healthy_suspected: BTreeSet<(NodeId, u64)>,
+    pub(super) healthy_marked_down: BTreeSet<(NodeId, u64)>,
+    pub(super) impaired_suspected: BTreeSet<(NodeId, u64)>,
+    pub(super) impaired_marked_down: BTreeSet<(NodeId, u64)>,
 }
 
 impl FalsePositives {
-    pub(super) fn read(&mut self, sim: &mut Sim, healthy: &BTreeSet<NodeId>) {
+    pub(super) fn collect_from_trace(&mut self, sim: &mut Sim, healthy: &BTreeSet<NodeId>) {
         for record in sim.take_trace() {
             let TraceEvent::Node(Event::Member { id, incarnation, status, .. }) = record.event else {
                 continue;
             };
             match status {
-                Status::Suspect if healthy.contains(&id) => self.suspected.insert((id, incarnation.0)),
-                Status::Suspect => self.doubted.insert((id, incarnation.0)),
-                Status::Down if healthy.contains(&id) => self.dead.insert((id, incarnation.0)),
-                Status::Down => self.given_up.insert((id, incarnation.0)),
+                Status::Suspect if healthy.contains(&id) => {
+                    self.healthy_suspected.insert((id, incarnation.0))
+                }
+                Status::Suspect => self.impaired_suspected.insert((id, incarnation.0)),
+                Status::Down if healthy.contains(&id) => self.healthy_marked_down.insert((id, incarnation.0)),
+                Status::Down => self.impaired_marked_down.insert((id, incarnation.0)),
                 _ => false,
             };
         }
     }
 }
 
-fn measure_detection(sim: &mut Sim, found: &mut Detection) {
-    let (suspected, down) = observe_failure(sim, Act::Crash { node: NODES - 1 }, NODES - 1);
+fn measure_crash_detection(sim: &mut Sim, found: &mut Detection) {
+    let (suspected, down) = measure_suspect_and_down_times(sim, Act::Crash { node: NODES - 1 }, NODES - 1);
     found.suspected.extend(suspected);
     found.first.extend(down.iter().min());
     if down.len() as u32 == NODES - 1 {
@@ -165,7 +166,11 @@ fn measure_detection(sim: &mut Sim, found: &mut Detection) {
 
 /// Applies an action that makes `victim` fail and runs for two minutes. Returns the time until the first
 /// suspicion, and the time at which each node marked the victim as down, if it did.
-pub(super) fn observe_failure(sim: &mut Sim, act: Act, victim: u32) -> (Option<Duration>, Vec<Duration>) {
+pub(super) fn measure_suspect_and_down_times(
+    sim: &mut Sim,
+    act: Act,
+    victim: u32,
+) -> (Option<Duration>, Vec<Duration>) {
     let id = sim.node(victim).id.clone();
     sim.take_trace();
     sim.apply(act).expect("the node is running");
@@ -190,27 +195,27 @@ pub(super) fn observe_failure(sim: &mut Sim, act: Act, victim: u32) -> (Option<D
     (suspected, since.into_values().collect())
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn failure_detection_table() -> Table {
     let mut rows = Vec::new();
     for loss in [0, 10, 20, 30, 40] {
         for lifeguard in [false, true] {
-            rows.push(row(loss, Processes::Steady, lifeguard));
+            rows.push(failure_detection_row(loss, Processes::Steady, lifeguard));
         }
     }
     for (count, secs) in [(4, 6), (12, 6)] {
         for lifeguard in [false, true] {
             let pause = Duration::from_secs(secs);
-            rows.push(row(0, Processes::Blocked { count, pause }, lifeguard));
+            rows.push(failure_detection_row(0, Processes::Blocked { count, pause }, lifeguard));
         }
     }
     for (count, millis) in [(4, 400), (4, 800), (4, 2_000), (12, 800)] {
         for lifeguard in [false, true] {
             let latency = Duration::from_millis(millis);
-            rows.push(row(0, Processes::Far { count, latency }, lifeguard));
+            rows.push(failure_detection_row(0, Processes::Far { count, latency }, lifeguard));
         }
     }
     for lifeguard in [false, true] {
-        rows.push(row(0, Processes::HalfCut, lifeguard));
+        rows.push(failure_detection_row(0, Processes::HalfCut, lifeguard));
     }
     Table {
         name: "detection",
@@ -250,7 +255,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
+fn failure_detection_row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
     Box::new(move || {
         let tuning = if lifeguard { Tuning::default() } else { plain(Tuning::default()) };
         let found = run(tuning, loss_percent * 10_000, processes, SEEDS);
@@ -268,9 +273,9 @@ fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
             format!("{loss_percent} %"),
             stopped,
             if lifeguard { "Lifeguard" } else { "SWIM" }.into(),
-            mean(&found.suspected),
-            mean(&found.first),
-            mean(&found.all),
+            format_mean_seconds(&found.suspected),
+            format_mean_seconds(&found.first),
+            format_mean_seconds(&found.all),
             found.suspicions.to_string(),
             found.deaths.to_string(),
             format!(
@@ -287,7 +292,7 @@ fn row(loss_percent: u32, processes: Processes, lifeguard: bool) -> Row {
 }
 
 /// Formats the mean in seconds.
-fn mean(times: &[Duration]) -> String {
+fn format_mean_seconds(times: &[Duration]) -> String {
     if times.is_empty() {
         return "–".into();
     }

@@ -1,9 +1,9 @@
 //! The number of messages needed to converge after concurrent writes to one key.
 
-use super::{Row, Table, format_or_never, run_until_true, since, write_traffic};
+use super::{Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
-use crate::steady::settle;
+use crate::steady::run_until_links_established;
 use rumormill_core::{Duration, Strategy, Tuning};
 
 /// Results of one run.
@@ -23,8 +23,8 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
     let mut sim = Sim::new(scenario).expect("a valid scenario");
     sim.keep_trace(0);
     sim.set_hashing(false);
-    settle(&mut sim);
-    let before = write_traffic(&sim);
+    run_until_links_established(&mut sim);
+    let before = traffic_caused_by_writes(&sim);
     for node in 0..edits {
         let edit = Act::Set { node, key: "shared".into(), value: node.into() };
         sim.apply(edit).expect("all nodes are running and the value is valid");
@@ -33,14 +33,14 @@ pub fn run(nodes: u32, edits: u32, strategy: Strategy, seed: u64) -> Settled {
         run_until_true(&mut sim, Duration::from_secs(300), |sim| sim.is_converged() && !sim.owes_payload());
     // Include the remaining messages of rounds that started before convergence.
     sim.run_until(sim.now() + Duration::from_secs(5), u32::MAX);
-    Settled { messages: since(write_traffic(&sim), before).messages, took }
+    Settled { messages: traffic_since(traffic_caused_by_writes(&sim), before).messages, took }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn concurrent_writes_table() -> Table {
     let mut rows = Vec::new();
     for strategy in [Strategy::Hybrid, Strategy::Plumtree, Strategy::Random] {
         for (nodes, edits) in [(8, 8), (16, 1), (16, 4), (16, 16), (32, 8), (32, 32), (64, 64)] {
-            rows.push(row(nodes, edits, strategy));
+            rows.push(concurrent_writes_row(nodes, edits, strategy));
         }
     }
     Table {
@@ -67,7 +67,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(nodes: u32, edits: u32, strategy: Strategy) -> Row {
+fn concurrent_writes_row(nodes: u32, edits: u32, strategy: Strategy) -> Row {
     Box::new(move || {
         let runs: Vec<Settled> = (1..=3).map(|seed| run(nodes, edits, strategy, seed)).collect();
         let mean = runs.iter().map(|run| run.messages).sum::<u64>() as f64 / runs.len() as f64;

@@ -8,8 +8,8 @@ use rumormill_core::Duration;
 /// because every survivor learns of every failure.
 const NODES: u32 = 300;
 
-pub(super) fn table() -> Table {
-    let rows = [10, 20, 30, 40, 50, 60, 70, 80].map(row);
+pub(super) fn mass_failure_table() -> Table {
+    let rows = [10, 20, 30, 40, 50, 60, 70, 80].map(mass_failure_row);
     Table {
         name: "failures",
         title: "Plumtree after a simultaneous failure of 10 % to 80 % of the nodes",
@@ -33,7 +33,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(failed_percent: u8) -> Row {
+fn mass_failure_row(failed_percent: u8) -> Row {
     Box::new(move || {
         let healing_us = Duration::from_secs(40);
         let config = FailuresConfig { nodes: NODES, failed_percent, healing_us, ..FailuresConfig::default() };

@@ -43,7 +43,7 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
         let learned = watch.iter().flatten().filter(|learned| learned.hops > 0);
         far.took.extend(learned.map(|learned| learned.at.since(watch.at)));
         let trace = sim.take_trace();
-        let sent = trace.iter().filter_map(payload).map(|(from, to)| {
+        let sent = trace.iter().filter_map(payload_sender_and_receiver).map(|(from, to)| {
             let is_in_part = |id| sim.index_of(id).is_some_and(|index| index < part);
             is_in_part(from) != is_in_part(to)
         });
@@ -57,7 +57,9 @@ pub fn run(nodes: u32, stand: Act, part: u32, tuning: Tuning, writes: u32) -> Fa
 }
 
 /// Returns the sender and receiver if the record describes the sending of a payload message.
-fn payload(record: &TraceRecord) -> Option<(&rumormill_core::NodeId, &rumormill_core::NodeId)> {
+fn payload_sender_and_receiver(
+    record: &TraceRecord,
+) -> Option<(&rumormill_core::NodeId, &rumormill_core::NodeId)> {
     match (&record.node, &record.event) {
         (Some(from), TraceEvent::Node(Event::Sent { to: Some(to), kind, .. })) if kind.is_payload() => {
             Some((from, to))
@@ -66,7 +68,7 @@ fn payload(record: &TraceRecord) -> Option<(&rumormill_core::NodeId, &rumormill_
     }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn wide_area_table() -> Table {
     let ms = Duration::from_millis;
     let apart = Act::Distances { min_us: ms(10), max_us: ms(150) };
     let zones = Act::Zones { sizes: vec![40], latency: Latency::Fixed(ms(80)) };
@@ -101,11 +103,13 @@ pub(super) fn table() -> Table {
             "max latency (ms)",
             "max cross-zone messages",
         ],
-        rows: rows.map(|(place, stand, strategy, links)| row(place, stand.clone(), strategy, links)).into(),
+        rows: rows
+            .map(|(place, stand, strategy, links)| wide_area_row(place, stand.clone(), strategy, links))
+            .into(),
     }
 }
 
-fn row(place: &'static str, stand: Act, strategy: Strategy, links_max: u32) -> Row {
+fn wide_area_row(place: &'static str, stand: Act, strategy: Strategy, links_max: u32) -> Row {
     Box::new(move || {
         let tuning = Tuning { strategy, links_max, ..Tuning::default() };
         let zones = matches!(stand, Act::Zones { .. });

@@ -63,7 +63,7 @@ pub fn run(nodes: u32, seed: u64, mut progress: impl FnMut(Instant, u64)) -> For
     }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn cluster_formation_table() -> Table {
     Table {
         name: "formation",
         title: "Cluster formation",
@@ -80,11 +80,11 @@ pub(super) fn table() -> Table {
             "membership messages",
             "sent (kB)",
         ],
-        rows: [10, 100, 1_000].map(row).into(),
+        rows: [10, 100, 1_000].map(cluster_formation_row).into(),
     }
 }
 
-fn row(nodes: u32) -> Row {
+fn cluster_formation_row(nodes: u32) -> Row {
     Box::new(move || {
         let Formation { took, dials, links_max, links, lists, bytes } = run(nodes, 1, |_, _| {});
         vec![

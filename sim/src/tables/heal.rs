@@ -2,7 +2,7 @@
 //! reach it.
 
 use super::{Row, Table};
-use crate::checkers::bounds::suspicion_longest;
+use crate::checkers::bounds::suspicion_timeout_max;
 use crate::scenario::{Act, Network, Scenario};
 use crate::sim::Sim;
 use rumormill_core::event::{Event, TraceEvent};
@@ -19,7 +19,7 @@ const EXTRA_PARTITION_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// Simulates a partition that heals. Returns `true` if a node marked a member on its own side of the
 /// partition as down.
-fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
+fn partition_causes_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let network = Network { loss_ppm: rng.below(10_001) as u32, ..Network::default() };
     let count = if nodes < 10 { 1 } else { 2 + rng.below(23) as u32 };
@@ -44,11 +44,12 @@ fn has_false_death(nodes: u32, longest: Duration, seed: u64) -> bool {
     })
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn false_deaths_after_partition_table() -> Table {
     let row = |nodes: u32| -> Row {
         Box::new(move || {
-            let longest = suspicion_longest(&Tuning::default(), nodes);
-            let false_deaths = (1..=SEEDS).filter(|seed| has_false_death(nodes, longest, *seed)).count();
+            let longest = suspicion_timeout_max(&Tuning::default(), nodes);
+            let false_deaths =
+                (1..=SEEDS).filter(|seed| partition_causes_false_death(nodes, longest, *seed)).count();
             vec![nodes.to_string(), false_deaths.to_string()]
         })
     };

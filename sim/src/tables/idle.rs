@@ -41,10 +41,10 @@ pub fn run(nodes: u32, strategy: Strategy, span: Duration, seed: u64) -> Idle {
     }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn idle_traffic_table() -> Table {
     let mut rows = Vec::new();
     for strategy in [Strategy::Hybrid, Strategy::Plumtree] {
-        rows.extend([10, 100, 1_000].map(|nodes| row(nodes, strategy)));
+        rows.extend([10, 100, 1_000].map(|nodes| idle_traffic_row(nodes, strategy)));
     }
     Table {
         name: "idle",
@@ -65,7 +65,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(nodes: u32, strategy: Strategy) -> Row {
+fn idle_traffic_row(nodes: u32, strategy: Strategy) -> Row {
     Box::new(move || {
         let idle = run(nodes, strategy, Duration::from_secs(30), 1);
         vec![

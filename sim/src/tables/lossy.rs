@@ -4,14 +4,14 @@ use super::{Row, Table};
 use crate::latency::Latency;
 use crate::scenario::{Network, PPM, Scenario};
 use crate::sim::Sim;
-use crate::steady::{broadcast, settle};
+use crate::steady::{measure_broadcast, run_until_links_established};
 use rumormill_core::rng::Rng;
 use rumormill_core::{Duration, Strategy, Tuning, hash};
 
 const NODES: u32 = 100;
 const WRITES: u32 = 50;
 
-pub(super) fn table() -> Table {
+pub(super) fn lossy_network_table() -> Table {
     Table {
         name: "lossy",
         title: "Propagation with 1 % message loss",
@@ -27,11 +27,11 @@ pub(super) fn table() -> Table {
             "max time to all nodes (ms)",
             "idle bytes/s per node",
         ],
-        rows: [Strategy::Random, Strategy::Hybrid, Strategy::Plumtree].map(row).into(),
+        rows: [Strategy::Random, Strategy::Hybrid, Strategy::Plumtree].map(lossy_network_row).into(),
     }
 }
 
-fn row(strategy: Strategy) -> Row {
+fn lossy_network_row(strategy: Strategy) -> Row {
     Box::new(move || {
         let us = Duration::from_micros;
         let tuning =
@@ -43,11 +43,15 @@ fn row(strategy: Strategy) -> Row {
         let mut sim = Sim::new(scenario).expect("a valid scenario");
         sim.keep_trace(0);
         sim.set_hashing(false);
-        settle(&mut sim);
+        run_until_links_established(&mut sim);
         let mut rng = Rng::new(hash::part("lossy", &[1]));
         let mut took = |sim: &mut Sim| {
-            let heard = broadcast(sim, rng.below(NODES.into()) as u32, Duration::from_secs(5));
-            if heard.nodes == NODES { heard.last_us as f64 / 1_000.0 } else { f64::INFINITY }
+            let reach = measure_broadcast(sim, rng.below(NODES.into()) as u32, Duration::from_secs(5));
+            if reach.reached_nodes == NODES {
+                reach.last_delivery_latency_us as f64 / 1_000.0
+            } else {
+                f64::INFINITY
+            }
         };
         let took: Vec<f64> = (0..WRITES).map(|_| took(&mut sim)).collect();
         let before = sim.totals().bytes;

@@ -48,22 +48,22 @@ pub struct Table {
 /// Returns all tables in the order in which they appear in the document.
 pub fn all() -> Vec<Table> {
     vec![
-        rounds::table(),
-        steady::table(),
-        failures::table(),
-        edits::table(),
-        split::table(),
-        idle::table(),
-        far::table(),
-        restarts::table(),
-        burst::table(),
-        lossy::table(),
-        arrival::table(),
-        detection::table(),
-        starved::table(),
-        crash::table(),
-        heal::table(),
-        formation::table(),
+        rounds::gossip_rounds_table(),
+        steady::steady_state_broadcast_table(),
+        failures::mass_failure_table(),
+        edits::concurrent_writes_table(),
+        split::partition_convergence_table(),
+        idle::idle_traffic_table(),
+        far::wide_area_table(),
+        restarts::membership_change_table(),
+        burst::write_burst_table(),
+        lossy::lossy_network_table(),
+        arrival::write_delivery_table(),
+        detection::failure_detection_table(),
+        starved::cpu_starvation_table(),
+        crash::crash_detection_table(),
+        heal::false_deaths_after_partition_table(),
+        formation::cluster_formation_table(),
     ]
 }
 
@@ -84,29 +84,29 @@ pub fn page(measured: &[(&Table, Vec<Vec<String>>)]) -> String {
     for (table, rows) in measured {
         let Table { title, about, columns, .. } = table;
         write!(page, "\n## {title}\n\n{about}\n\n").expect("writing to a String cannot fail");
-        line(&mut page, columns.iter().copied());
-        line(&mut page, columns.iter().map(|_| "---"));
+        append_markdown_row(&mut page, columns.iter().copied());
+        append_markdown_row(&mut page, columns.iter().map(|_| "---"));
         for row in rows {
-            line(&mut page, row.iter().map(String::as_str));
+            append_markdown_row(&mut page, row.iter().map(String::as_str));
         }
     }
     page
 }
 
-fn line<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
+fn append_markdown_row<'a>(page: &mut String, cells: impl Iterator<Item = &'a str>) {
     let cells: Vec<&str> = cells.collect();
     writeln!(page, "| {} |", cells.join(" | ")).expect("writing to a String cannot fail");
 }
 
 /// Returns the number and size of all messages sent so far whose kind is in `WRITE_MESSAGE_KINDS`, the kinds that writes
 /// add to an idle cluster's traffic.
-fn write_traffic(sim: &Sim) -> Tally {
+fn traffic_caused_by_writes(sim: &Sim) -> Tally {
     WRITE_MESSAGE_KINDS.into_iter().map(|kind| sim.sent_of_kind(kind)).fold(Tally::default(), |sum, tally| {
         Tally { messages: sum.messages + tally.messages, bytes: sum.bytes + tally.bytes }
     })
 }
 
-fn since(now: Tally, before: Tally) -> Tally {
+fn traffic_since(now: Tally, before: Tally) -> Tally {
     Tally { messages: now.messages - before.messages, bytes: now.bytes - before.bytes }
 }
 

@@ -20,19 +20,18 @@ enum MembershipChange {
 
 /// Membership traffic and write delivery statistics of one simulation.
 #[derive(Debug, Clone, Copy, Default)]
-struct Cost {
-    /// Number of membership messages. `record_bytes` is their total size.
-    records: u64,
-    record_bytes: u64,
-    /// Number of times a write was delivered to a node that never stops. `repaired` counts how many of these
-    /// deliveries were made by anti-entropy repair.
-    delivered: u64,
-    repaired: u64,
+struct MembershipChangeCost {
+    /// Number of membership messages. `membership_bytes` is their total size.
+    membership_messages: u64,
+    membership_bytes: u64,
+    /// Number of times a write was delivered to a node that never stops.
+    write_deliveries: u64,
+    deliveries_by_repair: u64,
     /// Longest time that a write took to reach a node.
-    longest: Duration,
+    write_latency_max: Duration,
 }
 
-fn run(nodes: u32, change: MembershipChange) -> Cost {
+fn measure_membership_change(nodes: u32, change: MembershipChange) -> MembershipChangeCost {
     let start = if matches!(change, MembershipChange::Forms) { Start::Join } else { Start::Known };
     let mut sim = Sim::new(Scenario { name: "restarts".into(), nodes, start, ..Scenario::default() })
         .expect("a valid scenario");
@@ -56,7 +55,7 @@ fn run(nodes: u32, change: MembershipChange) -> Cost {
         }
         _ => {}
     }
-    let mut cost = Cost::default();
+    let mut cost = MembershipChangeCost::default();
     for turn in 0..60 {
         let next =
             if matches!(change, MembershipChange::Rolling) { restarted_nodes.get(turn / 3) } else { None };
@@ -74,18 +73,19 @@ fn run(nodes: u32, change: MembershipChange) -> Cost {
         let watch = sim.latest().expect("there was a write");
         let stay = (0..nodes).filter(|node| node % 10 != 5);
         for learned in stay.filter_map(|node| watch.learned(node)).filter(|learned| learned.hops > 0) {
-            cost.delivered += 1;
-            cost.repaired += u64::from(learned.by.is_some_and(|(kind, _)| kind == MessageKind::Delta));
-            cost.longest = cost.longest.max(learned.at.since(watch.at));
+            cost.write_deliveries += 1;
+            cost.deliveries_by_repair +=
+                u64::from(learned.by.is_some_and(|(kind, _)| kind == MessageKind::Delta));
+            cost.write_latency_max = cost.write_latency_max.max(learned.at.since(watch.at));
         }
     }
     let after = sim.sent_of_kind(MessageKind::Members);
-    cost.records = after.messages - before.messages;
-    cost.record_bytes = after.bytes - before.bytes;
+    cost.membership_messages = after.messages - before.messages;
+    cost.membership_bytes = after.bytes - before.bytes;
     cost
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn membership_change_table() -> Table {
     Table {
         name: "restarts",
         title: "Writes during membership changes",
@@ -107,27 +107,27 @@ pub(super) fn table() -> Table {
             "membership traffic per node (kB)",
         ],
         rows: vec![
-            row("all join simultaneously", 200, MembershipChange::Forms),
-            row("rolling restart of 20", 200, MembershipChange::Rolling),
-            row("20 crash and restart repeatedly", 200, MembershipChange::Churn),
-            row("100 crash simultaneously", 1_000, MembershipChange::Crash),
+            membership_change_row("all join simultaneously", 200, MembershipChange::Forms),
+            membership_change_row("rolling restart of 20", 200, MembershipChange::Rolling),
+            membership_change_row("20 crash and restart repeatedly", 200, MembershipChange::Churn),
+            membership_change_row("100 crash simultaneously", 1_000, MembershipChange::Crash),
         ],
     }
 }
 
-fn row(what: &'static str, nodes: u32, change: MembershipChange) -> Row {
+fn membership_change_row(what: &'static str, nodes: u32, change: MembershipChange) -> Row {
     Box::new(move || {
-        let cost = run(nodes, change);
+        let cost = measure_membership_change(nodes, change);
         let expected = f64::from(60 * (nodes - nodes / 10 - 1));
         let per_node = |count: u64| count as f64 / f64::from(nodes);
         vec![
             what.into(),
             nodes.to_string(),
-            format!("{:.2} %", cost.delivered as f64 / expected * 100.0),
-            format!("{:.2} %", cost.repaired as f64 / expected * 100.0),
-            cost.longest.as_millis().to_string(),
-            format!("{:.1}", per_node(cost.records)),
-            format!("{:.1}", per_node(cost.record_bytes) / 1_000.0),
+            format!("{:.2} %", cost.write_deliveries as f64 / expected * 100.0),
+            format!("{:.2} %", cost.deliveries_by_repair as f64 / expected * 100.0),
+            cost.write_latency_max.as_millis().to_string(),
+            format!("{:.1}", per_node(cost.membership_messages)),
+            format!("{:.1}", per_node(cost.membership_bytes) / 1_000.0),
         ]
     })
 }

@@ -8,9 +8,10 @@ use rumormill_core::{Mode, Strategy};
 /// The cluster sizes to measure, each with the number of simulations to run at that size.
 const SIZES: [(u32, u32); 4] = [(10, 40), (100, 20), (1_000, 4), (10_000, 1)];
 
-pub(super) fn table() -> Table {
+pub(super) fn gossip_rounds_table() -> Table {
     let modes = [Mode::Push, Mode::Pull, Mode::PushPull];
-    let rows = modes.into_iter().flat_map(|mode| SIZES.map(|(nodes, runs)| row(mode, nodes, runs)));
+    let rows =
+        modes.into_iter().flat_map(|mode| SIZES.map(|(nodes, runs)| gossip_rounds_row(mode, nodes, runs)));
     Table {
         name: "rounds",
         title: "Rounds of random gossip by cluster size",
@@ -35,7 +36,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(mode: Mode, nodes: u32, runs: u32) -> Row {
+fn gossip_rounds_row(mode: Mode, nodes: u32, runs: u32) -> Row {
     Box::new(move || {
         let config =
             SpreadConfig { nodes, mode, runs, strategy: Strategy::Random, ..SpreadConfig::default() };

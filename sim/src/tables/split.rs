@@ -1,9 +1,11 @@
 //! The time and traffic needed to converge after a partition during which both sides wrote.
 
-use super::{Row, Table, format_or_never, run_until_true, since, write_traffic, yes_or_no};
+use super::{
+    Row, Table, format_or_never, run_until_true, traffic_caused_by_writes, traffic_since, yes_or_no,
+};
 use crate::scenario::{Act, Scenario};
 use crate::sim::Sim;
-use crate::steady::settle;
+use crate::steady::run_until_links_established;
 use rumormill_core::{Duration, Strategy, Tuning};
 
 /// The time and traffic that one simulated cluster needed to converge after a partition.
@@ -23,7 +25,7 @@ pub fn run(nodes: u32, writes: u32, apart: Duration, strategy: Strategy, seed: u
     let mut sim = Sim::new(scenario).expect("a valid scenario");
     sim.keep_trace(0);
     sim.set_hashing(false);
-    settle(&mut sim);
+    run_until_links_established(&mut sim);
     let half = nodes / 2;
     sim.apply(Act::Partition { groups: vec![(0..half).collect()] }).expect("the groups are valid");
     let heal_at = sim.now() + apart;
@@ -36,17 +38,17 @@ pub fn run(nodes: u32, writes: u32, apart: Duration, strategy: Strategy, seed: u
         sim.run_until(sim.now() + pause, u32::MAX);
     }
     sim.run_until(heal_at, u32::MAX);
-    let before = write_traffic(&sim);
+    let before = traffic_caused_by_writes(&sim);
     sim.apply(Act::Heal).expect("healing cannot fail");
     let took = run_until_true(&mut sim, Duration::from_secs(60), Sim::is_converged);
-    Healed { took, bytes: since(write_traffic(&sim), before).bytes }
+    Healed { took, bytes: traffic_since(traffic_caused_by_writes(&sim), before).bytes }
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn partition_convergence_table() -> Table {
     let mut rows = Vec::new();
     for (strategy, apart_s) in [(Strategy::Hybrid, 5), (Strategy::Hybrid, 60), (Strategy::Plumtree, 5)] {
         for writes in [10, 100, 1_000] {
-            rows.push(row(strategy, apart_s, writes));
+            rows.push(partition_convergence_row(strategy, apart_s, writes));
         }
     }
     Table {
@@ -73,7 +75,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(strategy: Strategy, apart_s: u64, writes: u32) -> Row {
+fn partition_convergence_row(strategy: Strategy, apart_s: u64, writes: u32) -> Row {
     Box::new(move || {
         let apart = Duration::from_secs(apart_s);
         let runs: Vec<Healed> = (1..=3).map(|seed| run(100, writes, apart, strategy, seed)).collect();

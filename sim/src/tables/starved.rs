@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// Simulates a cluster with some CPU-starved nodes, and returns the running members that were wrongly
 /// suspected or marked as down.
-fn watch(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
+fn simulate_cpu_starvation(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
     let mut rng = Rng::new(seed);
     let ms = Duration::from_millis;
     let network = Network { loss_ppm: 10_000 + rng.below(40_001) as u32, ..Network::default() };
@@ -28,17 +28,22 @@ fn watch(nodes: u32, tuning: Tuning, seed: u64) -> FalsePositives {
     starved.iter().for_each(|&node| sim.apply(Act::ReadLate { node, by }).expect("the node exists"));
     sim.run_until(sim.now() + Duration::from_secs(120), u32::MAX);
     let mut false_positives = FalsePositives::default();
-    false_positives.read(&mut sim, &healthy);
+    false_positives.collect_from_trace(&mut sim, &healthy);
     false_positives
 }
 
-pub(super) fn table() -> Table {
+pub(super) fn cpu_starvation_table() -> Table {
     let row = |nodes: u32, seeds: u64, detector: &'static str, tuning: Tuning| -> Row {
         Box::new(move || {
             let mut counts = [0; 3];
             for seed in 1..=seeds {
-                let FalsePositives { dead, given_up, doubted, .. } = watch(nodes, tuning, seed);
-                counts = [counts[0] + dead.len(), counts[1] + given_up.len(), counts[2] + doubted.len()];
+                let FalsePositives { healthy_marked_down, impaired_marked_down, impaired_suspected, .. } =
+                    simulate_cpu_starvation(nodes, tuning, seed);
+                counts = [
+                    counts[0] + healthy_marked_down.len(),
+                    counts[1] + impaired_marked_down.len(),
+                    counts[2] + impaired_suspected.len(),
+                ];
             }
             let a_run = counts.map(|count| format!("{:.2}", count as f64 / seeds as f64));
             [nodes.to_string(), seeds.to_string(), detector.into()].into_iter().chain(a_run).collect()

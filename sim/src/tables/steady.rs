@@ -4,15 +4,15 @@ use super::{Row, Table};
 use crate::steady::{self, Senders, SteadyConfig};
 use rumormill_core::{Strategy, Tuning};
 
-pub(super) fn table() -> Table {
+pub(super) fn steady_state_broadcast_table() -> Table {
     let mut rows = Vec::new();
     for nodes in [100, 1_000, 10_000] {
         for senders in [Senders::One, Senders::Random] {
-            rows.push(row(nodes, Strategy::Plumtree, senders));
+            rows.push(steady_state_broadcast_row(nodes, Strategy::Plumtree, senders));
         }
     }
-    rows.push(row(100, Strategy::Hybrid, Senders::Random));
-    rows.push(row(1_000, Strategy::Hybrid, Senders::Random));
+    rows.push(steady_state_broadcast_row(100, Strategy::Hybrid, Senders::Random));
+    rows.push(steady_state_broadcast_row(1_000, Strategy::Hybrid, Senders::Random));
     Table {
         name: "steady",
         title: "Plumtree in the steady state: redundancy and last delivery hop",
@@ -46,7 +46,7 @@ pub(super) fn table() -> Table {
     }
 }
 
-fn row(nodes: u32, strategy: Strategy, senders: Senders) -> Row {
+fn steady_state_broadcast_row(nodes: u32, strategy: Strategy, senders: Senders) -> Row {
     Box::new(move || {
         let tuning = Tuning { strategy, ..Tuning::default() };
         let config = SteadyConfig { nodes, tuning, senders, ..SteadyConfig::default() };

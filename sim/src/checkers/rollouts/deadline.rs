@@ -1,6 +1,6 @@
 //! G3: while its consumer runs, a machine uses an uncommitted value for at most the deadline.
 
-use crate::checkers::{Checker, Property, View};
+use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, ExtendedScenario, PPM};
 use rumormill_core::rollout::RolloutId;
@@ -10,23 +10,23 @@ use std::collections::BTreeMap;
 /// A consumer notices the deadline within one poll.
 const POLL_TOLERANCE: Duration = Duration::from_millis(250);
 
-pub(super) struct Deadline {
+pub(super) struct RolloutDeadlineChecker {
     /// The time that a consumer needs to replace a value.
-    restore_duration: Duration,
+    stable_value_restore_time: Duration,
     /// The rate of the slowest clock, in millionths.
-    clock_rate_min: u64,
+    slowest_clock_rate_ppm: u64,
     /// The longest permitted use of each uncommitted rollout.
-    limits: BTreeMap<RolloutId, Duration>,
+    staged_time_limits: BTreeMap<RolloutId, Duration>,
     /// The staged values in use, by node and running consumer.
-    uses: BTreeMap<(u32, u32), StagedUse>,
+    staged_uses_by_node_and_consumer: BTreeMap<(u32, u32), StagedValueUse>,
 }
 
-struct StagedUse {
+struct StagedValueUse {
     id: RolloutId,
     since: Instant,
 }
 
-impl Deadline {
+impl RolloutDeadlineChecker {
     pub(super) fn new(scenario: &ExtendedScenario) -> Self {
         let mut clock_rate_min = PPM;
         for timed in &scenario.base.acts {
@@ -34,22 +34,22 @@ impl Deadline {
                 clock_rate_min = clock_rate_min.min(PPM.saturating_add_signed(ppm));
             }
         }
-        let restore_duration = scenario.longest_command() + POLL_TOLERANCE;
+        let restore_duration = scenario.consumer_command_duration_max() + POLL_TOLERANCE;
         Self {
-            restore_duration,
-            clock_rate_min: clock_rate_min.into(),
-            limits: BTreeMap::new(),
-            uses: BTreeMap::new(),
+            stable_value_restore_time: restore_duration,
+            slowest_clock_rate_ppm: clock_rate_min.into(),
+            staged_time_limits: BTreeMap::new(),
+            staged_uses_by_node_and_consumer: BTreeMap::new(),
         }
     }
 
-    fn check_uses(&self, view: &View<'_>, now: Instant) -> Result<(), String> {
-        for ((node, _), staged) in &self.uses {
+    fn check_staged_time_limits(&self, context: &CheckContext<'_>, now: Instant) -> Result<(), String> {
+        for ((node, _), staged) in &self.staged_uses_by_node_and_consumer {
             let duration = now.since(staged.since);
-            if let Some(limit) = self.limits.get(&staged.id)
+            if let Some(limit) = self.staged_time_limits.get(&staged.id)
                 && duration > *limit
             {
-                let name = view.sim.node(*node).id;
+                let name = context.sim.node(*node).id;
                 return Err(format!(
                     "G3: {name} has used an uncommitted value for {duration}; the limit is {limit}"
                 ));
@@ -59,37 +59,43 @@ impl Deadline {
     }
 }
 
-impl Checker for Deadline {
+impl Checker for RolloutDeadlineChecker {
     fn property(&self) -> Property {
         Property::Services
     }
 
-    fn on_machine_record(&mut self, record: &MachineRecord, view: &View<'_>) -> Result<(), String> {
-        self.check_uses(view, record.at)?;
+    fn on_machine_record(
+        &mut self,
+        record: &MachineRecord,
+        context: &CheckContext<'_>,
+    ) -> Result<(), String> {
+        self.check_staged_time_limits(context, record.at)?;
         match record.event {
             MachineEvent::Planned { ref plan, .. } => {
-                let deadline = plan.deadline * PPM.into() / self.clock_rate_min;
-                self.limits.insert(plan.id, deadline + self.restore_duration);
+                let deadline = plan.deadline * PPM.into() / self.slowest_clock_rate_ppm;
+                self.staged_time_limits.insert(plan.id, deadline + self.stable_value_restore_time);
             }
             MachineEvent::Committed { id, .. } => {
-                self.limits.remove(&id);
+                self.staged_time_limits.remove(&id);
             }
             MachineEvent::Loaded { consumer, rollout, .. }
             | MachineEvent::ConsumerStarted { consumer, rollout } => {
                 match rollout {
-                    Some(id) => self.uses.insert((record.node, consumer), StagedUse { id, since: record.at }),
-                    None => self.uses.remove(&(record.node, consumer)),
+                    Some(id) => self
+                        .staged_uses_by_node_and_consumer
+                        .insert((record.node, consumer), StagedValueUse { id, since: record.at }),
+                    None => self.staged_uses_by_node_and_consumer.remove(&(record.node, consumer)),
                 };
             }
             MachineEvent::ConsumerStopped { consumer } => {
-                self.uses.remove(&(record.node, consumer));
+                self.staged_uses_by_node_and_consumer.remove(&(record.node, consumer));
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        self.check_uses(view, view.sim.now())
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        self.check_staged_time_limits(context, context.sim.now())
     }
 }

@@ -12,16 +12,16 @@ use super::Checker;
 use crate::scenario::ExtendedScenario;
 
 /// Returns the checkers of G1 to G7. Each of their messages starts with `G` and the number of the guarantee.
-pub(super) fn checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
+pub(super) fn rollout_checkers(scenario: &ExtendedScenario) -> Vec<Box<dyn Checker>> {
     if scenario.rollout_steps().next().is_none() {
         return Vec::new();
     }
     vec![
-        Box::new(soak::Soak::default()),
-        Box::new(deadline::Deadline::new(scenario)),
-        Box::new(single_attempt::SingleAttempt::default()),
-        Box::new(overrides::Overrides::default()),
-        Box::new(settling::Settling::new(scenario)),
-        Box::new(progress::Progress::new(scenario)),
+        Box::new(soak::SoakChecker::default()),
+        Box::new(deadline::RolloutDeadlineChecker::new(scenario)),
+        Box::new(single_attempt::SingleAttemptChecker::default()),
+        Box::new(overrides::RolloutOverrideChecker::default()),
+        Box::new(settling::RolloutSettlingChecker::new(scenario)),
+        Box::new(progress::RolloutProgressChecker::new(scenario)),
     ]
 }

@@ -1,7 +1,7 @@
 //! G7: without faults, a good rollout commits, provided that its deadline allows for all waves.
 
 use crate::checkers::Bounds;
-use crate::checkers::{Checker, Property, View};
+use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
 use crate::scenario::{Act, Condition, ExtendedScenario, RolloutStep};
 use rumormill_core::rollout::{Plan, ValueVersion};
@@ -10,9 +10,9 @@ use rumormill_core::store::Key;
 use rumormill_core::{Duration, Instant};
 use std::collections::BTreeMap;
 
-pub(super) struct Progress {
+pub(super) struct RolloutProgressChecker {
     /// The time that a wave may take beyond its soak. It is absent after a fault or a conflicting write.
-    wave_overhead: Option<Duration>,
+    allowed_wave_overhead: Option<Duration>,
     latest_versions: BTreeMap<Key, Option<ValueVersion>>,
     pending: Option<PendingRollout>,
 }
@@ -22,14 +22,18 @@ struct PendingRollout {
     started_at: Instant,
 }
 
-impl Progress {
+impl RolloutProgressChecker {
     pub(super) fn new(scenario: &ExtendedScenario) -> Self {
-        Self { wave_overhead: wave_overhead(scenario), latest_versions: BTreeMap::new(), pending: None }
+        Self {
+            allowed_wave_overhead: allowed_wave_overhead(scenario),
+            latest_versions: BTreeMap::new(),
+            pending: None,
+        }
     }
 }
 
 /// Returns the time that a wave may take beyond its soak, unless the scenario has faults or harmful values.
-fn wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
+fn allowed_wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
     let base = &scenario.base;
     for timed in &base.acts {
         match timed.act {
@@ -54,22 +58,26 @@ fn wave_overhead(scenario: &ExtendedScenario) -> Option<Duration> {
     Some(machine_delay + Bounds::of(&base.tuning, &base.network, base.nodes, Duration::ZERO)?.equal)
 }
 
-impl Checker for Progress {
+impl Checker for RolloutProgressChecker {
     fn property(&self) -> Property {
         Property::Services
     }
 
-    fn on_machine_record(&mut self, record: &MachineRecord, _view: &View<'_>) -> Result<(), String> {
+    fn on_machine_record(
+        &mut self,
+        record: &MachineRecord,
+        _context: &CheckContext<'_>,
+    ) -> Result<(), String> {
         match &record.event {
             MachineEvent::Planned { plan, .. } => {
                 if self.pending.is_some() || self.latest_versions.get(&plan.key) != Some(&Some(plan.base)) {
-                    self.wave_overhead = None;
+                    self.allowed_wave_overhead = None;
                 }
                 self.pending = Some(PendingRollout { plan: Plan::clone(plan), started_at: record.at });
             }
             MachineEvent::ClientWrote { key, version, .. } => {
                 if self.pending.as_ref().is_some_and(|pending| pending.plan.key == *key) {
-                    self.wave_overhead = None;
+                    self.allowed_wave_overhead = None;
                 }
                 self.latest_versions.insert(key.clone(), *version);
             }
@@ -83,11 +91,11 @@ impl Checker for Progress {
         Ok(())
     }
 
-    fn on_check(&mut self, view: &View<'_>) -> Result<(), String> {
-        let Some(overhead) = self.wave_overhead else { return Ok(()) };
+    fn on_periodic_check(&mut self, context: &CheckContext<'_>) -> Result<(), String> {
+        let Some(overhead) = self.allowed_wave_overhead else { return Ok(()) };
         let Some(PendingRollout { plan, started_at }) = &self.pending else { return Ok(()) };
         let limit = (plan.soak + overhead) * plan.waves.len() as u64 + overhead;
-        let is_due = view.due || view.sim.now().since(*started_at) > limit;
+        let is_due = context.assumes_deadlines_passed || context.sim.now().since(*started_at) > limit;
         if is_due && plan.deadline >= limit {
             return Err(format!("G7: rollout {} has not committed after {limit} without faults", plan.id));
         }

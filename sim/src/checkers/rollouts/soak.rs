@@ -1,7 +1,7 @@
 //! G1 and G2: a value reaches a wave only after all earlier waves have run it, healthy, for the whole soak. It is
 //! committed only after all waves have done so.
 
-use crate::checkers::{Checker, Property, View};
+use crate::checkers::{CheckContext, Checker, Property};
 use crate::machine::{MachineEvent, MachineRecord};
 use rumormill_core::rollout::{Plan, RolloutId};
 use rumormill_core::store::Value;
@@ -9,9 +9,9 @@ use rumormill_core::{Instant, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
-pub(super) struct Soak {
+pub(super) struct SoakChecker {
     rollouts: BTreeMap<RolloutId, Rollout>,
-    services: BTreeMap<u32, Service>,
+    services_by_node: BTreeMap<u32, Service>,
 }
 
 struct Rollout {
@@ -25,40 +25,40 @@ struct Rollout {
 struct Service {
     values_by_consumer: BTreeMap<u32, Option<Value>>,
     /// The consumers whose values have broken the service.
-    faulty_consumers: BTreeSet<u32>,
-    trial: Option<Trial>,
+    consumers_with_harmful_value: BTreeSet<u32>,
+    latest_soak: Option<SoakAttempt>,
 }
 
 /// The rollout that a machine staged last.
-struct Trial {
+struct SoakAttempt {
     id: RolloutId,
     consumers: Vec<u32>,
     /// The time on the node's clock since which the service has been healthy with the value from all consumers.
     healthy_since: Option<Instant>,
 }
 
-impl Soak {
-    fn update_trial(&mut self, record: &MachineRecord, name: &NodeId) {
-        let service = self.services.entry(record.node).or_default();
-        let Some(trial) = &mut service.trial else { return };
+impl SoakChecker {
+    fn update_soak_progress(&mut self, record: &MachineRecord, name: &NodeId) {
+        let service = self.services_by_node.entry(record.node).or_default();
+        let Some(trial) = &mut service.latest_soak else { return };
         let rollout = self.rollouts.get_mut(&trial.id).expect("a staged rollout was planned");
         let has_value = |consumer| {
             service.values_by_consumer.get(consumer).and_then(Option::as_ref) == Some(&rollout.value)
         };
         let runs_value = !trial.consumers.is_empty() && trial.consumers.iter().all(has_value);
-        if !runs_value || !service.faulty_consumers.is_empty() {
+        if !runs_value || !service.consumers_with_harmful_value.is_empty() {
             trial.healthy_since = None;
             return;
         }
-        let healthy_since = *trial.healthy_since.get_or_insert(record.clock);
-        if record.clock.since(healthy_since) >= rollout.plan.soak {
+        let healthy_since = *trial.healthy_since.get_or_insert(record.node_time);
+        if record.node_time.since(healthy_since) >= rollout.plan.soak {
             rollout.soaked_nodes.insert(name.clone());
         }
     }
 }
 
 impl Rollout {
-    fn check_earlier_waves(&self, name: &NodeId) -> Result<(), String> {
+    fn check_earlier_waves_soaked(&self, name: &NodeId) -> Result<(), String> {
         let value = &self.value;
         let Some(wave) = self.plan.waves.iter().position(|wave| wave.contains(name)) else {
             return Err(format!("G1: {name} staged {value:?}, but is not a participant"));
@@ -69,7 +69,7 @@ impl Rollout {
         }
     }
 
-    fn check_commit(&self, name: &NodeId) -> Result<(), String> {
+    fn check_all_participants_soaked(&self, name: &NodeId) -> Result<(), String> {
         let value = &self.value;
         match self.plan.participants().find(|node| !self.soaked_nodes.contains(node)) {
             Some(node) => {
@@ -80,16 +80,20 @@ impl Rollout {
     }
 }
 
-impl Checker for Soak {
+impl Checker for SoakChecker {
     fn property(&self) -> Property {
         Property::Services
     }
 
-    fn on_machine_record(&mut self, record: &MachineRecord, view: &View<'_>) -> Result<(), String> {
-        let name = view.sim.node(record.node).id;
+    fn on_machine_record(
+        &mut self,
+        record: &MachineRecord,
+        context: &CheckContext<'_>,
+    ) -> Result<(), String> {
+        let name = context.sim.node(record.node).id;
         // Credit the time until this event first, because the event may end the healthy period.
-        self.update_trial(record, name);
-        let service = self.services.entry(record.node).or_default();
+        self.update_soak_progress(record, name);
+        let service = self.services_by_node.entry(record.node).or_default();
         match &record.event {
             MachineEvent::Planned { plan, value, .. } => {
                 let rollout =
@@ -97,23 +101,24 @@ impl Checker for Soak {
                 self.rollouts.insert(plan.id, rollout);
             }
             MachineEvent::Staged { id, consumers, .. } => {
-                service.trial = Some(Trial { id: *id, consumers: consumers.clone(), healthy_since: None });
-                self.rollouts[id].check_earlier_waves(name)?;
+                service.latest_soak =
+                    Some(SoakAttempt { id: *id, consumers: consumers.clone(), healthy_since: None });
+                self.rollouts[id].check_earlier_waves_soaked(name)?;
             }
-            MachineEvent::Served { id, .. } => self.rollouts[id].check_earlier_waves(name)?,
-            MachineEvent::Committed { id, .. } => self.rollouts[id].check_commit(name)?,
+            MachineEvent::Served { id, .. } => self.rollouts[id].check_earlier_waves_soaked(name)?,
+            MachineEvent::Committed { id, .. } => self.rollouts[id].check_all_participants_soaked(name)?,
             MachineEvent::Loaded { consumer, value, .. } => {
                 let previous = service.values_by_consumer.insert(*consumer, value.clone());
                 if previous.flatten() != *value {
-                    service.faulty_consumers.remove(consumer);
+                    service.consumers_with_harmful_value.remove(consumer);
                 }
             }
             MachineEvent::Broke { consumer } => {
-                service.faulty_consumers.insert(*consumer);
+                service.consumers_with_harmful_value.insert(*consumer);
             }
             _ => {}
         }
-        self.update_trial(record, name);
+        self.update_soak_progress(record, name);
         Ok(())
     }
 }
