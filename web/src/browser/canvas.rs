@@ -10,12 +10,25 @@ use wasm_bindgen::{JsCast, JsValue, closure::Closure};
 use web_sys::{CanvasRenderingContext2d, Element, HtmlCanvasElement, MouseEvent, ResizeObserver};
 use yew::NodeRef;
 
+/// A size in CSS pixels.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Size {
+    pub width: f32,
+    pub height: f32,
+}
+
+impl Size {
+    pub const fn new(width: f32, height: f32) -> Self {
+        Self { width, height }
+    }
+}
+
 /// A canvas element with its drawing context.
 #[derive(Debug)]
 pub struct Canvas {
     element: HtmlCanvasElement,
     context: CanvasRenderingContext2d,
-    size: (f32, f32),
+    size: Size,
     dashed: bool,
 }
 
@@ -24,7 +37,7 @@ impl Canvas {
     pub fn attach(node: &NodeRef) -> Option<Self> {
         let element = node.cast::<HtmlCanvasElement>()?;
         let context = element.get_context("2d").ok()??.dyn_into().ok()?;
-        let mut canvas = Self { element, context, size: (1.0, 1.0), dashed: false };
+        let mut canvas = Self { element, context, size: Size::new(1.0, 1.0), dashed: false };
         canvas.fit();
         Some(canvas)
     }
@@ -33,8 +46,9 @@ impl Canvas {
     /// clears the canvas.
     pub fn fit(&mut self) {
         let scale = window().device_pixel_ratio().clamp(1.0, 3.0);
-        self.size = (self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
-        let (width, height) = self.size();
+        self.size =
+            Size::new(self.element.client_width().max(1) as f32, self.element.client_height().max(1) as f32);
+        let Size { width, height } = self.size();
         self.element.set_width((f64::from(width) * scale).round() as u32);
         self.element.set_height((f64::from(height) * scale).round() as u32);
         // Resizing a canvas resets all settings of its drawing context, including the font, transform and
@@ -49,13 +63,13 @@ impl Canvas {
 
     /// Returns the canvas size as measured by the last call to `fit`. The size is cached, because querying
     /// the element would force the browser to recompute the page layout.
-    pub fn size(&self) -> (f32, f32) {
+    pub fn size(&self) -> Size {
         self.size
     }
 
     /// Clears the canvas.
     pub fn clear(&self) {
-        let (width, height) = self.size();
+        let Size { width, height } = self.size();
         self.context.clear_rect(0.0, 0.0, f64::from(width), f64::from(height));
     }
 

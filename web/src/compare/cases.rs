@@ -147,7 +147,7 @@ pub fn parameters(setup: &Setup, strategy: Strategy) -> Option<String> {
             let edges = BroadcastTree::of(&tuning, false)?.edges(scenario.nodes);
             Some(format!(
                 "The writer sends to {}.",
-                peers(edges.iter().filter(|(from, _)| *from == 0).count())
+                peers(edges.iter().filter(|edge| edge.from == 0).count())
             ))
         }
         Strategy::Plumtree => None,

@@ -1,6 +1,7 @@
 //! Renders the chart and the numbers in one cell of the strategy comparison table.
 
 use super::summary::Cell;
+use crate::draw::chart::DataPoint;
 use crate::draw::line_chart::{ChartData, LineChart, Series, percent};
 use crate::format::{nodes, span};
 use std::rc::Rc;
@@ -13,14 +14,18 @@ pub(super) fn end_us<'a>(cells: impl Iterator<Item = &'a Cell> + Clone) -> Optio
         .clone()
         .filter_map(|cell| cell.band.worst_run.took_us.or(cell.band.took_us.map(|[.., us]| us)))
         .max();
-    took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|(end_us, _)| *end_us).max())
+    took.or_else(|| cells.filter_map(|cell| cell.band.points.last()).map(|point| point.at_us).max())
 }
 
 pub(super) fn curve(cell: &Cell, end_us: Option<u64>) -> Html {
     let end_us = end_us.unwrap_or(1);
     // Extend the curves to the end of the axis that this chart shares with others.
     let [low, median, high] = cell.band.percentiles().map(|mut points| {
-        points.extend(points.last().filter(|(us, _)| *us < end_us).map(|(_, part)| (end_us, *part)));
+        if let Some(last) = points.last()
+            && last.at_us < end_us
+        {
+            points.push(DataPoint::new(end_us, last.value));
+        }
         points
     });
     let data = ChartData {

@@ -128,11 +128,12 @@ fn display_name(strategy: Strategy) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::draw::chart::DataPoint;
 
     /// Returns the outcome of a simulation run with the given propagation time, number of nodes that missed
     /// the write, and bytes sent.
     fn outcome(took_us: Option<u64>, missed: u32, bytes: u64) -> Outcome {
-        let steps = vec![(0, 0.1), (took_us.unwrap_or(9), 1.0)];
+        let steps = vec![DataPoint::new(0, 0.1), DataPoint::new(took_us.unwrap_or(9), 1.0)];
         Outcome { seed: 1, steps, took_us, missed, up: 45, bytes }
     }
 

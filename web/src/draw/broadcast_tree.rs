@@ -1,7 +1,7 @@
 //! Computes and lays out the broadcast trees of those gossip strategies whose tree depends only on the member
 //! list.
 
-use super::layout::{Layout, Point};
+use super::layout::{Edge, Layout, Point};
 use rumormill_core::broadcast::{senders, tree::Tree};
 use rumormill_core::{Strategy, Tuning};
 
@@ -29,15 +29,19 @@ impl BroadcastTree {
         }
     }
 
-    /// Returns the tree's edges for a cluster of `count` nodes, as pairs of sender and receiver.
-    pub fn edges(self, count: u32) -> Vec<(u32, u32)> {
+    /// Returns the tree's edges for a cluster of `count` nodes, directed from sender to receiver.
+    pub fn edges(self, count: u32) -> Vec<Edge> {
         match self {
             Self::Fixed(tree) => {
-                let children =
-                    |parent| tree.targets(parent, count).into_iter().map(move |child| (parent, child));
+                let children = |parent| {
+                    tree.targets(parent, count).into_iter().map(move |child| Edge::new(parent, child))
+                };
                 (0..count).flat_map(children).collect()
             }
-            Self::FromFirst { links_max } => senders(count, links_max).into_iter().zip(0..).skip(1).collect(),
+            Self::FromFirst { links_max } => {
+                let pairs = senders(count, links_max).into_iter().zip(0..).skip(1);
+                pairs.map(|(sender, receiver)| Edge::new(sender, receiver)).collect()
+            }
         }
     }
 
@@ -78,7 +82,7 @@ mod tests {
     #[test]
     fn range_broadcast_reaches_each_other_node_once() {
         let ranges = BroadcastTree::FromFirst { links_max: 8 };
-        let receivers: Vec<u32> = ranges.edges(120).into_iter().map(|(_, node)| node).collect();
+        let receivers: Vec<u32> = ranges.edges(120).into_iter().map(|edge| edge.to).collect();
         assert_eq!(receivers, (1..120).collect::<Vec<_>>());
         let tree = BroadcastTree::of(&Tuning { strategy: Strategy::Tree, ..Tuning::default() }, true);
         assert_eq!(tree.map(|tree| tree.edges(120).len()), Some(238), "two children each, with cycles");

@@ -1,11 +1,25 @@
 //! Chart primitives, with time on the x axis and a fraction on the y axis. The points can be drawn on a
 //! canvas or as SVG.
 
-use super::layout::{Point, round_step};
+use super::layout::{Point, Segment, round_step};
 use super::shapes::{Color, Ink, Layer, Shapes, layer};
+use crate::browser::canvas::Size;
 use crate::format::{moment, time_of_day};
 use rumormill_core::Instant;
 use yew::prelude::*;
+
+/// The value of a curve at one time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
+pub struct DataPoint {
+    pub at_us: u64,
+    pub value: f32,
+}
+
+impl DataPoint {
+    pub const fn new(at_us: u64, value: f32) -> Self {
+        Self { at_us, value }
+    }
+}
 
 /// The drawing area of a chart: its edges in pixels, and the times at its left and right edges.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +35,7 @@ pub struct Plot {
 impl Plot {
     /// Creates a plot that starts at time 0, for a canvas of the given size. The margins are in pixels: top,
     /// right, bottom and left.
-    pub fn new((width, height): (f32, f32), [top, right, bottom, left]: [f32; 4], end_us: u64) -> Self {
+    pub fn new(Size { width, height }: Size, [top, right, bottom, left]: [f32; 4], end_us: u64) -> Self {
         Self {
             left,
             right: (width - right).max(left + 10.0),
@@ -34,7 +48,7 @@ impl Plot {
 
     /// Creates a plot whose coordinates cover the whole image that [`svg`] renders.
     pub fn in_svg(end_us: u64) -> Self {
-        Self::new((1_000.0, 1_000.0), [0.0; 4], end_us)
+        Self::new(Size::new(1_000.0, 1_000.0), [0.0; 4], end_us)
     }
 
     /// Converts a time and a fraction from 0 to 1 into a pixel position. Times outside the plot are
@@ -57,12 +71,12 @@ impl Plot {
         self.start_us + (self.span_us() as f64 * position) as u64
     }
 
-    pub fn curve(&self, values: &[(u64, f32)]) -> Vec<Point> {
-        values.iter().map(|&(at_us, part)| self.at(at_us, part)).collect()
+    pub fn curve(&self, values: &[DataPoint]) -> Vec<Point> {
+        values.iter().map(|point| self.at(point.at_us, point.value)).collect()
     }
 
     /// Returns the points of a step chart, in which each value stays constant until the next one.
-    pub fn steps(&self, values: &[(u64, f32)]) -> Vec<Point> {
+    pub fn steps(&self, values: &[DataPoint]) -> Vec<Point> {
         let mut line: Vec<Point> = Vec::new();
         for at in self.curve(values) {
             line.extend(line.last().filter(|last| last.y != at.y).map(|last| Point::new(at.x, last.y)));
@@ -82,15 +96,20 @@ impl Plot {
         [foot(line.first()).as_slice(), line, foot(line.last()).as_slice()].concat()
     }
 
-    /// Returns the corners of a full-height box between two times, or a vertical line if they are equal.
+    /// Returns the corners of a full-height box between two times.
     pub fn span(&self, from_us: u64, to_us: u64) -> (Point, Point) {
         (self.at(from_us, 1.0), self.at(to_us, 0.0))
+    }
+
+    /// Returns a full-height line at the time `at_us`.
+    pub fn vertical_line(&self, at_us: u64) -> Segment {
+        Segment::new(self.at(at_us, 1.0), self.at(at_us, 0.0))
     }
 
     /// Returns evenly spaced horizontal grid lines.
     pub fn grid(&self, steps: u32) -> Layer {
         let parts = (0..=steps).map(|step| step as f32 / steps as f32);
-        let lines = parts.map(|part| (self.at(self.start_us, part), self.at(self.end_us, part)));
+        let lines = parts.map(|part| Segment::new(self.at(self.start_us, part), self.at(self.end_us, part)));
         layer(Color::Line, 1.0, Ink::Stroke(1.0), Shapes::Lines(lines.collect()))
     }
 

@@ -1,6 +1,7 @@
 //! Node labels. Long names are shortened so that they remain distinguishable.
 
 use super::layout::{Layout, Names, Point, Shape};
+use super::shapes::Label;
 use rumormill_core::sort::sort_by;
 use std::cmp::Ordering;
 
@@ -63,7 +64,7 @@ pub fn ring(names: &[String], width: f32, height: f32) -> Layout {
 
 /// Returns the centre and text of each node label that fits without overlap, shortened to at most `most`
 /// characters. The labels of the nodes in `first` are placed before all others.
-pub fn place_labels(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> Vec<(Point, String)> {
+pub fn place_labels(layout: &Layout, names: &[String], most: usize, first: &[u32]) -> Vec<Label> {
     let names = shorten(names, most.min(fitting_chars(layout)));
     let mut places = layout.names();
     for &first in first.iter().rev() {
@@ -71,7 +72,7 @@ pub fn place_labels(layout: &Layout, names: &[String], most: usize, first: &[u32
         let on_ring = || (layout.shape == Shape::Ring).then(|| (layout.label(first), first));
         places.splice(0..0, named.or_else(on_ring));
     }
-    let mut words: Vec<(Point, String)> = Vec::new();
+    let mut labels: Vec<Label> = Vec::new();
     for (place, node) in places {
         let Some(name) = names.get(node as usize) else { continue };
         let half = half_px(name);
@@ -91,14 +92,14 @@ pub fn place_labels(layout: &Layout, names: &[String], most: usize, first: &[u32
             (place.x - other.x).abs() >= half + wide || (place.y - other.y).abs() >= high
         };
         let radius = layout.node_radius;
-        let is_free = words.iter().all(|(other, word)| is_apart(other, half_px(word) + GAP_PX, LINE_PX))
+        let is_free = labels.iter().all(|other| is_apart(&other.at, half_px(&other.text) + GAP_PX, LINE_PX))
             && (layout.shape == Shape::Ring
                 || layout.nodes.iter().all(|node| is_apart(node, radius, radius + LINE_PX / 2.0)));
         if is_free && layout.right_edge.is_none_or(|edge| place.x + half <= edge) {
-            words.push((place, name.clone()));
+            labels.push(Label::new(place, name.clone()));
         }
     }
-    words
+    labels
 }
 
 /// Returns how many characters of a node label fit in `layout`, but at least `CHARS_MIN`.
@@ -129,8 +130,8 @@ pub fn widest_px(names: &[String]) -> f32 {
 }
 
 /// Returns the corners of the box that a label covers.
-pub fn bounds((at, name): &(Point, String)) -> (Point, Point) {
-    let right = half_px(name) + 1.0;
+pub fn bounds(Label { at, text }: &Label) -> (Point, Point) {
+    let right = half_px(text) + 1.0;
     let down = LINE_PX / 2.0 + 1.0;
     (Point::new(at.x - right, at.y - down), Point::new(at.x + right, at.y + down))
 }
@@ -160,9 +161,9 @@ mod tests {
         let names = ["n1", "n2", "rumorm", "n4", "n5"].map(str::to_owned);
         let tree = Layout::tree(5, Tree { arity: 2, cycles: false }, 560.0, 400.0);
         for layout in [ring(&names, 560.0, 400.0), ring(&names, 300.0, 400.0), tree] {
-            let words = place_labels(&layout, &names, CHARS_MAX, &[]);
-            assert_eq!(words.len(), 5, "{:?}", layout.shape);
-            for (place, name) in words {
+            let labels = place_labels(&layout, &names, CHARS_MAX, &[]);
+            assert_eq!(labels.len(), 5, "{:?}", layout.shape);
+            for Label { at: place, text: name } in labels {
                 let near = (0..5).min_by(|a, b| {
                     layout.nodes[*a].distance(place).total_cmp(&layout.nodes[*b].distance(place))
                 });
@@ -178,12 +179,12 @@ mod tests {
             for (width, height) in [(560.0, 560.0), (340.0, 400.0), (900.0, 500.0)] {
                 let tree = Layout::tree(count as u32, Tree { arity: 2, cycles: false }, width, height);
                 for layout in [ring(&names, width, height), Layout::grid(count as u32, width, height), tree] {
-                    let words = place_labels(&layout, &names, CHARS_MAX, &[]);
-                    for (at, (place, name)) in words.iter().enumerate() {
+                    let labels = place_labels(&layout, &names, CHARS_MAX, &[]);
+                    for (at, Label { at: place, text: name }) in labels.iter().enumerate() {
                         let half = half_px(name);
                         assert!(place.x - half > -1.0, "{count} on {width}: {place:?}");
                         assert!(place.x + half < width + 1.0, "{count} on {width}: {place:?}");
-                        let over = words[..at].iter().find(|(other, _)| {
+                        let over = labels[..at].iter().find(|Label { at: other, .. }| {
                             (place.x - other.x).abs() < 2.0 * half
                                 && (place.y - other.y).abs() < LINE_PX - 1.0
                         });
@@ -207,8 +208,8 @@ mod tests {
                 let level = Layout::by_parents(&vec![None; count], width, height);
                 let ring = ring(&shorten(&names, 12), width, height);
                 for layout in [ring, Layout::grid(count as u32, width, height), tree, level] {
-                    let words = place_labels(&layout, &names, 12, &[1]);
-                    for (place, name) in &words {
+                    let labels = place_labels(&layout, &names, 12, &[1]);
+                    for Label { at: place, text: name } in &labels {
                         let half = half_px(name);
                         assert!(
                             place.x - half > -8.0,
@@ -221,7 +222,7 @@ mod tests {
                             layout.shape
                         );
                     }
-                    assert!(layout.shape != Shape::Ring || words[0].0.distance(layout.nodes[1]) < 60.0);
+                    assert!(layout.shape != Shape::Ring || labels[0].at.distance(layout.nodes[1]) < 60.0);
                 }
             }
         }

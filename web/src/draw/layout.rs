@@ -38,6 +38,43 @@ impl Point {
     }
 }
 
+/// A straight line between two points.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Segment {
+    pub from: Point,
+    pub to: Point,
+}
+
+impl Segment {
+    pub const fn new(from: Point, to: Point) -> Self {
+        Self { from, to }
+    }
+}
+
+/// An edge between two nodes, which are given by their indices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Edge {
+    pub from: u32,
+    pub to: u32,
+}
+
+impl Edge {
+    pub const fn new(from: u32, to: u32) -> Self {
+        Self { from, to }
+    }
+
+    /// Returns the end opposite `node`, or `None` if the edge does not touch `node`.
+    pub fn other_end(self, node: u32) -> Option<u32> {
+        if node == self.from {
+            Some(self.to)
+        } else if node == self.to {
+            Some(self.from)
+        } else {
+            None
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Shape {
     #[default]
@@ -136,8 +173,8 @@ impl Layout {
         self.nodes.get(node as usize).copied()
     }
 
-    pub fn line(&self, from: u32, to: u32) -> Option<(Point, Point)> {
-        self.place(from).zip(self.place(to))
+    pub fn line(&self, from: u32, to: u32) -> Option<Segment> {
+        Some(Segment::new(self.place(from)?, self.place(to)?))
     }
 
     /// Returns the number of node indices by which the up and down arrow keys move the selection: the column

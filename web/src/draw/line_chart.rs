@@ -1,13 +1,13 @@
 //! A line chart over time, with labelled axes and hover values. It is drawn as SVG and fills its element.
 
-use super::chart::{Plot, TimeAxis, area_between, path, svg};
+use super::chart::{DataPoint, Plot, TimeAxis, area_between, path, svg};
 use super::hover::Hover;
 use super::layout::round_step;
 use std::rc::Rc;
 use yew::prelude::*;
 
-/// Pairs of a time in microseconds and a value, sorted by time.
-pub type Points = Vec<(u64, f32)>;
+/// The points of a curve, sorted by time.
+pub type Points = Vec<DataPoint>;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series {
@@ -50,16 +50,20 @@ pub fn LineChart(props: &LineChartProps) -> Html {
     let LineChartProps { data, format } = props.clone();
     let plot = Plot { start_us: data.start_us, ..Plot::in_svg(data.end_us) };
     let top = data.top();
-    let curve = |points: &[(u64, f32)]| points.iter().map(|&(us, value)| plot.at(us, value / top)).collect();
+    let curve =
+        |points: &[DataPoint]| points.iter().map(|point| plot.at(point.at_us, point.value / top)).collect();
     let mut paths = vec![("chart-grid", "M0 0H1000M0 500H1000".to_owned())];
     if let Some([low, high]) = &data.band {
         let low: Vec<_> = curve(low);
         paths.push(("chart-band", path(&area_between(curve(high), &low))));
     }
     paths.push(("chart-axis", "M0 0V1000H1000".to_owned()));
-    paths.extend(data.marker_us.map(|us| ("chart-marker", path(&<[_; 2]>::from(plot.span(us, us))))));
+    if let Some(marker_us) = data.marker_us {
+        let line = plot.vertical_line(marker_us);
+        paths.push(("chart-marker", path(&[line.from, line.to])));
+    }
     for Series { class, points, .. } in &data.series {
-        let parts = points.split(|(_, value)| value.is_nan());
+        let parts = points.split(|point| point.value.is_nan());
         paths.push((class, parts.map(|part| path(&curve(part))).collect()));
     }
     let paths: Vec<_> = paths.iter().map(|(class, d)| (*class, d.as_str())).collect();
@@ -80,7 +84,7 @@ pub fn LineChart(props: &LineChartProps) -> Html {
 
 impl ChartData {
     fn top(&self) -> f32 {
-        let values = self.series.iter().flat_map(|series| &series.points).map(|(_, value)| *value);
+        let values = self.series.iter().flat_map(|series| &series.points).map(|point| point.value);
         // Round half of the range, so that the middle grid line also has a round value.
         let half = || values.filter(|value| value.is_finite()).fold(0.0, f32::max).min(1e15) / 2.0;
         self.top.unwrap_or_else(|| 2.0 * round_step(half().ceil() as u64) as f32)
@@ -102,9 +106,9 @@ impl ChartData {
 }
 
 /// Returns the last value at or before `at_us`, or `None` if there is none or the line is interrupted there.
-pub fn value_at(points: &[(u64, f32)], at_us: u64) -> Option<f32> {
-    let before = points.partition_point(|(us, _)| *us <= at_us).checked_sub(1)?;
-    Some(points[before].1).filter(|value| !value.is_nan())
+pub fn value_at(points: &[DataPoint], at_us: u64) -> Option<f32> {
+    let before = points.partition_point(|point| point.at_us <= at_us).checked_sub(1)?;
+    Some(points[before].value).filter(|value| !value.is_nan())
 }
 
 /// Formats a fraction as a percentage. It rounds down, so that only a complete result is shown as 100%.
@@ -122,7 +126,11 @@ mod tests {
 
     #[test]
     fn tooltip_shows_last_value_and_gaps() {
-        let data = data(vec![(1_000, 0.29), (2_000, f32::NAN), (3_000, 0.999)]);
+        let data = data(vec![
+            DataPoint::new(1_000, 0.29),
+            DataPoint::new(2_000, f32::NAN),
+            DataPoint::new(3_000, 0.999),
+        ]);
         assert_eq!(
             [500, 1_500, 2_500, 3_000].map(|us| data.values_at(us, &Callback::from(percent))),
             ["500 µs\nSent: no data", "1.5 ms\nSent: 29%", "2.5 ms\nSent: no data", "3.0 ms\nSent: 99%"]
@@ -131,7 +139,8 @@ mod tests {
 
     #[test]
     fn value_axis_is_round_and_covers_largest_value() {
-        let tops = [0.0, 3.0, 41.0, 1_234.0, f32::NAN].map(|value| data(vec![(0, value)]).top());
+        let tops =
+            [0.0, 3.0, 41.0, 1_234.0, f32::NAN].map(|value| data(vec![DataPoint::new(0, value)]).top());
         assert_eq!(tops, [2.0, 4.0, 100.0, 2_000.0, 2.0]);
     }
 }

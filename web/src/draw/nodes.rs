@@ -1,7 +1,7 @@
 //! The appearance of nodes and messages in all views. A node's shape indicates its state, and green indicates
 //! that it has the write whose propagation is being shown.
 
-use super::layout::Point;
+use super::layout::{Point, Segment};
 use super::shapes::{Color, Ink, Layer, Shapes, layer, ring};
 use rumormill_core::Status;
 use serde::{Deserialize, Serialize};
@@ -148,14 +148,17 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, is_animate
     for message in messages {
         let at = message.at();
         if !is_animated && !message.is_lost {
-            ways.push((message.from, message.to));
+            ways.push(Segment::new(message.from, message.to));
         }
         match (message.is_lost, message.is_payload) {
             (true, _) => lost.push(at),
             (false, true) => {
                 carrying.push(at);
                 if is_animated {
-                    tails.push((message.from.toward(message.to, (message.progress - TAIL).max(0.0)), at));
+                    tails.push(Segment::new(
+                        message.from.toward(message.to, (message.progress - TAIL).max(0.0)),
+                        at,
+                    ));
                 }
             }
             (false, false) => talking.push(at),
@@ -175,7 +178,8 @@ pub fn messages(messages: impl Iterator<Item = Message>, radius: f32, is_animate
 
 /// Returns the symbols of lost messages. They are slashed circles, because a cross means a node that is down.
 pub fn lost_messages(size: f32, places: Vec<Point>) -> [Layer; 2] {
-    let slash = |at: &Point| (Point::new(at.x - size, at.y + size), Point::new(at.x + size, at.y - size));
+    let slash =
+        |at: &Point| Segment::new(Point::new(at.x - size, at.y + size), Point::new(at.x + size, at.y - size));
     let slashes = Shapes::Lines(places.iter().map(slash).collect());
     [Shapes::Circles(size, places), slashes].map(|shapes| layer(Color::Down, 1.0, Ink::Stroke(1.4), shapes))
 }
@@ -194,10 +198,10 @@ fn bars(at: Point, radius: f32) -> [(Point, Point); 2] {
         .map(|(left, right)| (Point::new(at.x + left, at.y - half), Point::new(at.x + right, at.y + half)))
 }
 
-fn diamond(at: Point, radius: f32) -> [(Point, Point); 4] {
+fn diamond(at: Point, radius: f32) -> [Segment; 4] {
     let corner = |x: f32, y: f32| Point::new(at.x + x * radius, at.y + y * radius);
     let corners = [corner(0.0, -1.0), corner(1.0, 0.0), corner(0.0, 1.0), corner(-1.0, 0.0)];
-    [0, 1, 2, 3].map(|side| (corners[side], corners[(side + 1) % 4]))
+    [0, 1, 2, 3].map(|side| Segment::new(corners[side], corners[(side + 1) % 4]))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Paints layers onto a canvas.
 
+use super::layout::Segment;
 use super::palette::Palette;
-use super::shapes::{Anchor, Color, Ink, Layer, Shapes};
-use crate::browser::canvas::{Canvas, Resized};
+use super::shapes::{Anchor, Color, Ink, Label, Layer, Shapes};
+use crate::browser::canvas::{Canvas, Resized, Size};
 use std::{cell::Cell, rc::Rc};
 use yew::{Callback, NodeRef};
 
@@ -43,8 +44,8 @@ impl Painter {
         is_blank
     }
 
-    pub fn size(&self) -> (f32, f32) {
-        self.canvas.as_ref().map_or((1.0, 1.0), Canvas::size)
+    pub fn size(&self) -> Size {
+        self.canvas.as_ref().map_or(Size::new(1.0, 1.0), Canvas::size)
     }
 
     /// Repaints the canvas, unless the layers and theme are unchanged.
@@ -63,13 +64,13 @@ fn paint(canvas: &mut Canvas, layers: &[Layer], palette: &Palette) {
     canvas.clear();
     for layer in layers.iter().filter(|layer| !layer.shapes.is_empty()) {
         let color = color(palette, layer.color);
-        if let Shapes::Words(anchor, words) = &layer.shapes {
+        if let Shapes::Labels(anchor, labels) = &layer.shapes {
             let align = match anchor {
                 Anchor::Start => "left",
                 Anchor::Middle => "center",
                 Anchor::End => "right",
             };
-            canvas.words(words.iter().map(|(at, text)| (at.x, at.y, text.as_str())), align, color);
+            canvas.words(labels.iter().map(|Label { at, text }| (at.x, at.y, text.as_str())), align, color);
             continue;
         }
         canvas.begin_path();
@@ -107,7 +108,7 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
             }
         }
         Shapes::Lines(lines) => {
-            for (from, to) in lines {
+            for Segment { from, to } in lines {
                 canvas.move_to(from.x, from.y);
                 canvas.line_to(to.x, to.y);
             }
@@ -126,7 +127,7 @@ fn trace(canvas: &Canvas, shapes: &Shapes) {
                 canvas.rect(from.x, from.y, to.x - from.x, to.y - from.y);
             }
         }
-        Shapes::Words(..) => {}
+        Shapes::Labels(..) => {}
     }
 }
 

@@ -1,9 +1,9 @@
 //! The dynamic part of a cluster view: nodes, messages and the selection on a [`Figure`], with hit testing.
 
 use super::figure::Figure;
-use super::layout::Point;
+use super::layout::{Edge, Point};
 use super::nodes::{self, Message, Node};
-use super::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
+use super::shapes::{Color, Ink, Layer, Shapes, arrowhead, layer, trimmed};
 
 /// Maximum distance from a message at which a click still selects it.
 pub(super) const MESSAGE_REACH_PX: f32 = 7.0;
@@ -22,9 +22,8 @@ pub struct Scene {
     pub broken: Vec<u32>,
     /// The nodes whose service uses an uncommitted value.
     pub staged: Vec<u32>,
-    /// The hops by which the write whose propagation is shown reached the selected node. Each hop is a pair
-    /// of sender and receiver indices.
-    pub path: Vec<(u32, u32)>,
+    /// The hops by which the write whose propagation is shown reached the selected node.
+    pub write_path: Vec<Edge>,
     /// Whether messages are drawn without animation, with a line from sender to receiver.
     pub is_still: bool,
 }
@@ -54,10 +53,10 @@ impl Scene {
         };
         let links = self.linked.iter().filter_map(|peer| layout.line(self.selected?, *peer)).collect();
         let mut arrows = Vec::new();
-        for line in self.path.iter().filter_map(|&(from, to)| layout.line(from, to)) {
-            let (from, to) = trimmed(line, radius + 3.0);
-            arrows.push((from, to));
-            arrows.extend(head(from, to, 7.0));
+        for line in self.write_path.iter().filter_map(|hop| layout.line(hop.from, hop.to)) {
+            let shaft = trimmed(line, radius + 3.0);
+            arrows.push(shaft);
+            arrows.extend(arrowhead(shaft.from, shaft.to, 7.0));
         }
         let inspected = self
             .inspected

@@ -3,10 +3,11 @@
 //! times are microseconds on one clock.
 
 use super::chart::time_label;
-use super::layout::{Point, round_step};
+use super::layout::{Point, Segment, round_step};
 use super::nodes::{Node, State, WriteState, nodes};
 use super::scene::{Hit, MESSAGE_REACH_PX};
-use super::shapes::{Anchor, Color, Ink, Layer, Shapes, head, layer};
+use super::shapes::{Anchor, Color, Ink, Label, Layer, Shapes, arrowhead, layer};
+use crate::browser::canvas::Size;
 
 #[derive(Clone, Debug, Default)]
 pub struct Diagram {
@@ -30,7 +31,7 @@ pub struct Diagram {
     pub window_us: u64,
     /// The format of the labels on the time axis.
     pub clock: Clock,
-    pub size: (f32, f32),
+    pub size: Size,
     /// The top margin in pixels, reserved for text that is shown over the canvas.
     pub top: f32,
 }
@@ -63,9 +64,22 @@ pub struct Lane {
     /// The node's label, already shortened.
     pub name: String,
     /// The start time and state of each interval in the node's history, oldest first.
-    pub phases: Vec<(u64, Phase)>,
+    pub phases: Vec<PhaseChange>,
     /// The node state to show as a symbol at the right end of the node's timeline, if any.
     pub end: Option<State>,
+}
+
+/// The start of an interval in a node's history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PhaseChange {
+    pub at_us: u64,
+    pub phase: Phase,
+}
+
+impl PhaseChange {
+    pub const fn new(at_us: u64, phase: Phase) -> Self {
+        Self { at_us, phase }
+    }
 }
 
 /// A node's state during an interval.
@@ -84,8 +98,10 @@ pub enum Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Message {
     pub id: u64,
-    /// The indices of the sender's and the receiver's lanes in the diagram.
-    pub lanes: (usize, usize),
+    /// The index of the sender's lane in the diagram.
+    pub sender_lane: usize,
+    /// The index of the receiver's lane in the diagram.
+    pub receiver_lane: usize,
     /// The time at which the message was sent, if known.
     pub sent_us: Option<u64>,
     /// The time at which the message arrived or is scheduled to arrive, if known.
@@ -152,12 +168,12 @@ impl Diagram {
     fn scale(&self) -> Scale {
         let longest = self.lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
         let left = NAME_PX + longest as f32 * CHAR_PX;
-        let width = (self.size.0 - left - RIGHT).max(10.0);
+        let width = (self.size.width - left - RIGHT).max(10.0);
         Scale { left, width, now_us: self.now_us, window_us: self.window_us }
     }
 
     fn gap(&self) -> f32 {
-        ((self.size.1 - self.top - BOTTOM) / self.lanes.len().max(1) as f32).clamp(1.0, GAP_MAX)
+        ((self.size.height - self.top - BOTTOM) / self.lanes.len().max(1) as f32).clamp(1.0, GAP_MAX)
     }
 
     fn y(&self, lane: usize) -> f32 {
@@ -184,8 +200,8 @@ impl Diagram {
             false => (self.now_us - sent_us) as f32 / (arrival_us - sent_us) as f32,
         };
         let part = gone.min(if message.is_lost { LOST_AT } else { 1.0 });
-        let from = Point::new(scale.x(sent_us), self.y(message.lanes.0));
-        let to = from.toward(Point::new(scale.x(arrival_us), self.y(message.lanes.1)), part);
+        let from = Point::new(scale.x(sent_us), self.y(message.sender_lane));
+        let to = from.toward(Point::new(scale.x(arrival_us), self.y(message.receiver_lane)), part);
         if to.x < scale.left {
             return None;
         }
@@ -216,7 +232,7 @@ impl Diagram {
     pub fn layers(&self) -> Vec<Layer> {
         let scale = self.scale();
         let mut layers = self.time_axis_layers(scale);
-        layers.extend(self.phases(scale));
+        layers.extend(self.lane_layers(scale));
         layers.extend(self.message_layers(scale));
         layers.extend(self.event_layers(scale));
         layers.retain(|layer| !layer.shapes.is_empty());
@@ -248,12 +264,12 @@ impl Diagram {
             if x < left - 0.5 {
                 break;
             }
-            ticks.push((Point::new(x, self.top), Point::new(x, bottom)));
+            ticks.push(Segment::new(Point::new(x, self.top), Point::new(x, bottom)));
             let name = match self.clock {
                 Clock::Reads => time_label(at_us, step, None),
                 Clock::TimeOfDay(epoch_us) => time_label(at_us, step, Some(epoch_us)),
             };
-            words.push((Point::new(x, bottom + 12.0), name));
+            words.push(Label::new(Point::new(x, bottom + 12.0), name));
         }
         let mut unknown = Vec::new();
         let mut why = Vec::new();
@@ -263,41 +279,44 @@ impl Diagram {
                 unknown.push((Point::new(left, self.top), Point::new(until, bottom)));
             }
             if until - left > 70.0 {
-                why.push((Point::new((left + until) / 2.0, self.top + self.gap()), words.to_owned()));
+                why.push(Label::new(
+                    Point::new((left + until) / 2.0, self.top + self.gap()),
+                    words.to_owned(),
+                ));
             }
         }
         vec![
             layer(Color::Line, 0.4, Ink::Fill, Shapes::Boxes(unknown)),
             layer(Color::Line, 0.6, Ink::Stroke(1.0), Shapes::Lines(ticks)),
-            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, words)),
-            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, why)),
+            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Labels(Anchor::Middle, words)),
+            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Labels(Anchor::Middle, why)),
         ]
     }
 
-    fn phases(&self, scale: Scale) -> Vec<Layer> {
+    fn lane_layers(&self, scale: Scale) -> Vec<Layer> {
         let left = scale.left;
         let right = scale.right();
         let every = (12.0 / self.gap()).ceil().max(1.0) as usize;
         let mut names = Vec::new();
         let mut chosen = Vec::new();
         let mut turns = Vec::new();
-        let mut lines: [Vec<(Point, Point)>; 5] = Default::default();
+        let mut lines: [Vec<Segment>; 5] = Default::default();
         for (lane, of) in self.lanes.iter().enumerate() {
             let at = |x: f32| Point::new(x, self.y(lane));
             if lane % every == 0 || self.selected == Some(lane) {
-                names.push((at(left - 8.0), of.name.clone()));
+                names.push(Label::new(at(left - 8.0), of.name.clone()));
             }
             if self.selected == Some(lane) {
                 let half = self.gap() / 2.0;
                 let y = self.y(lane);
-                chosen.push((Point::new(2.0, y - half), Point::new(self.size.0 - 2.0, y + half)));
+                chosen.push((Point::new(2.0, y - half), Point::new(self.size.width - 2.0, y + half)));
             }
-            for (index, (from_us, phase)) in of.phases.iter().enumerate() {
+            for (index, PhaseChange { at_us: from_us, phase }) in of.phases.iter().enumerate() {
                 let next = of.phases.get(index + 1);
                 let from = scale.within(*from_us);
-                let to = next.map_or(right, |(until_us, _)| scale.within(*until_us));
+                let to = next.map_or(right, |next| scale.within(next.at_us));
                 if to > from {
-                    lines[*phase as usize].push((at(from), at(to)));
+                    lines[*phase as usize].push(Segment::new(at(from), at(to)));
                 }
                 if *phase == Phase::Fresh && from > left && *from_us <= self.now_us {
                     turns.push(at(from));
@@ -312,61 +331,62 @@ impl Diagram {
             layer(Color::Down, 0.6, Ink::Dashed(1.25), Shapes::Lines(down)),
             layer(Color::Left, 0.6, Ink::Dashed(1.0), Shapes::Lines(gone)),
             layer(Color::Fresh, 1.0, Ink::Stroke(2.5), Shapes::Lines(fresh)),
-            layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(self.sign_px(), turns)),
-            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(Anchor::End, names)),
+            layer(Color::Fresh, 1.0, Ink::Fill, Shapes::Circles(self.symbol_radius_px(), turns)),
+            layer(Color::Muted, 1.0, Ink::Fill, Shapes::Labels(Anchor::End, names)),
         ]
     }
 
-    fn sign_px(&self) -> f32 {
+    fn symbol_radius_px(&self) -> f32 {
         (self.gap() * 0.2).clamp(1.5, 4.0)
     }
 
     fn message_layers(&self, scale: Scale) -> Vec<Layer> {
         let mut control_lines = Vec::new();
-        let mut carrying = Vec::new();
+        let mut payload_lines = Vec::new();
         let mut heads = Vec::new();
-        let mut open_talk = Vec::new();
-        let mut open = Vec::new();
-        let mut talk_heads = Vec::new();
+        let mut unconfirmed_control_lines = Vec::new();
+        let mut unconfirmed_payload_lines = Vec::new();
+        let mut control_heads = Vec::new();
         let has_heads = self.messages.len() <= HEADS_MAX;
         let mut lost = Vec::new();
         let mut lost_ends = Vec::new();
         let mut chosen = Vec::new();
         for message in &self.messages {
-            let Some((from, to, is_there)) = self.message_line(scale, message) else { continue };
+            let Some((from, to, has_arrived)) = self.message_line(scale, message) else { continue };
+            let line = Segment::new(from, to);
             if self.inspected_message == Some(message.id) {
-                chosen.push((from, to));
+                chosen.push(line);
             }
             match (message.is_lost, message.is_payload, message.arrival_us.is_some()) {
                 (true, ..) => {
-                    lost.push((from, to));
+                    lost.push(line);
                     lost_ends.push(to);
                 }
                 (_, true, true) => {
-                    carrying.push((from, to));
-                    if is_there {
-                        heads.extend(head(from, to, 5.0));
+                    payload_lines.push(line);
+                    if has_arrived {
+                        heads.extend(arrowhead(from, to, 5.0));
                     }
                 }
                 (_, false, true) => {
-                    control_lines.push((from, to));
-                    if is_there && has_heads {
-                        talk_heads.extend(head(from, to, 4.0));
+                    control_lines.push(line);
+                    if has_arrived && has_heads {
+                        control_heads.extend(arrowhead(from, to, 4.0));
                     }
                 }
-                (_, true, false) => open.push((from, to)),
-                (_, false, false) => open_talk.push((from, to)),
+                (_, true, false) => unconfirmed_payload_lines.push(line),
+                (_, false, false) => unconfirmed_control_lines.push(line),
             }
         }
         let [rings, slashes] = super::nodes::lost_messages(3.5, lost_ends);
         vec![
             layer(Color::Focus, 0.35, Ink::Stroke(6.0), Shapes::Lines(chosen)),
             layer(Color::ControlMessage, 0.7, Ink::Stroke(1.0), Shapes::Lines(control_lines)),
-            layer(Color::ControlMessage, 1.0, Ink::Stroke(1.0), Shapes::Lines(talk_heads)),
-            layer(Color::ControlMessage, 0.7, Ink::Dashed(1.0), Shapes::Lines(open_talk)),
-            layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(carrying)),
+            layer(Color::ControlMessage, 1.0, Ink::Stroke(1.0), Shapes::Lines(control_heads)),
+            layer(Color::ControlMessage, 0.7, Ink::Dashed(1.0), Shapes::Lines(unconfirmed_control_lines)),
+            layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(payload_lines)),
             layer(Color::Fresh, 1.0, Ink::Stroke(1.75), Shapes::Lines(heads)),
-            layer(Color::Fresh, 1.0, Ink::Dashed(1.5), Shapes::Lines(open)),
+            layer(Color::Fresh, 1.0, Ink::Dashed(1.5), Shapes::Lines(unconfirmed_payload_lines)),
             layer(Color::Down, 0.9, Ink::Stroke(1.5), Shapes::Lines(lost)),
             rings,
             slashes,
@@ -382,10 +402,10 @@ impl Diagram {
         let borders = || self.cluster_events.iter().filter(|ClusterEvent { at_us, .. }| is_in(*at_us));
         let line = |ClusterEvent { at_us, .. }: &ClusterEvent| {
             let x = scale.x(*at_us);
-            (Point::new(x, self.top), Point::new(x, self.bottom()))
+            Segment::new(Point::new(x, self.top), Point::new(x, self.bottom()))
         };
         let words = borders().map(|ClusterEvent { at_us, label: what }| {
-            (Point::new(scale.x(*at_us), self.top - 10.0), what.clone())
+            Label::new(Point::new(scale.x(*at_us), self.top - 10.0), what.clone())
         });
         let sign = |NodeEvent { lane, at_us, state, write }: &NodeEvent| Node {
             at: Point::new(scale.x(*at_us), self.y(*lane)),
@@ -400,9 +420,9 @@ impl Diagram {
         let ends: Vec<Node> = self.lanes.iter().enumerate().filter_map(end).collect();
         let mut layers = vec![
             layer(Color::Down, 0.8, Ink::Dashed(1.5), Shapes::Lines(borders().map(line).collect())),
-            layer(Color::Down, 1.0, Ink::Fill, Shapes::Words(Anchor::Middle, words.collect())),
+            layer(Color::Down, 1.0, Ink::Fill, Shapes::Labels(Anchor::Middle, words.collect())),
         ];
-        layers.extend(nodes(&signs, self.sign_px() + 1.0));
+        layers.extend(nodes(&signs, self.symbol_radius_px() + 1.0));
         layers.extend(nodes(&ends, (self.gap() * 0.35).clamp(2.0, 6.0)));
         layers
     }
@@ -436,17 +456,21 @@ mod tests {
     const S: u64 = 1_000_000;
 
     fn message(id: u64, sent_us: Option<u64>, arrival_us: Option<u64>, is_lost: bool) -> Message {
-        Message { id, lanes: (0, 2), sent_us, arrival_us, is_payload: true, is_lost }
+        Message { id, sender_lane: 0, receiver_lane: 2, sent_us, arrival_us, is_payload: true, is_lost }
     }
 
     fn diagram(messages: Vec<Message>) -> Diagram {
-        let lane = |name: &str| Lane { name: name.to_owned(), phases: vec![(0, Phase::Up)], end: None };
+        let lane = |name: &str| Lane {
+            name: name.to_owned(),
+            phases: vec![PhaseChange::new(0, Phase::Up)],
+            end: None,
+        };
         Diagram {
             lanes: ["a", "b", "c"].map(lane).to_vec(),
             messages,
             now_us: 20 * S,
             window_us: 10 * S,
-            size: (1_000.0, 300.0),
+            size: Size::new(1_000.0, 300.0),
             ..Diagram::default()
         }
     }
@@ -457,8 +481,9 @@ mod tests {
         let message_line = |sent_us, arrival_us| {
             diagram.message_line(diagram.scale(), &message(1, sent_us, arrival_us, false))
         };
-        let (from, to, is_there) = message_line(Some(12 * S), Some(13 * S)).expect("the message is visible");
-        assert!(is_there);
+        let (from, to, has_arrived) =
+            message_line(Some(12 * S), Some(13 * S)).expect("the message is visible");
+        assert!(has_arrived);
         assert!((to.x - from.x - diagram.scale().width / 10.0).abs() < 0.1);
         assert_eq!((from.y, to.y), (diagram.y(0), diagram.y(2)));
         let (from, to, _) = message_line(None, Some(15 * S)).expect("the message is visible");
@@ -484,12 +509,12 @@ mod tests {
         let message_line = |arrival_us, is_lost| {
             diagram.message_line(diagram.scale(), &message(1, Some(19 * S), Some(arrival_us), is_lost))
         };
-        let (_, to, is_there) = message_line(21 * S, false).expect("the message is visible");
-        assert!(!is_there);
+        let (_, to, has_arrived) = message_line(21 * S, false).expect("the message is visible");
+        assert!(!has_arrived);
         assert!((to.x - diagram.scale().x(20 * S)).abs() < 0.1);
         assert!(to.y < diagram.y(2));
-        let (_, to, is_there) = message_line(20 * S, true).expect("the message is visible");
-        assert!(!is_there);
+        let (_, to, has_arrived) = message_line(20 * S, true).expect("the message is visible");
+        assert!(!has_arrived);
         assert!(to.y > diagram.y(0));
         assert!(to.y < diagram.y(2));
     }
@@ -506,12 +531,12 @@ mod tests {
     #[test]
     fn lane_is_fresh_after_node_receives_write() {
         let mut diagram = diagram(Vec::new());
-        diagram.lanes[1].phases.push((15 * S, Phase::Fresh));
+        diagram.lanes[1].phases.push(PhaseChange::new(15 * S, Phase::Fresh));
         let layers = diagram.layers();
         let fresh: Vec<_> = layers.iter().filter(|layer| layer.color == Color::Fresh).collect();
         let Shapes::Lines(lines) = &fresh[0].shapes else { panic!("{fresh:?}") };
         assert!(lines.len() == 1);
-        assert!((lines[0].0.x - diagram.scale().x(15 * S)).abs() < 0.1);
+        assert!((lines[0].from.x - diagram.scale().x(15 * S)).abs() < 0.1);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Drawing primitives: layers of shapes with semantic colours. [`super::painter`] paints them.
 
-use super::layout::Point;
+use super::layout::{Point, Segment};
 
 /// A colour, named by its purpose. The theme determines the actual value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,15 +55,28 @@ pub enum Shapes {
     Diamonds(f32, Vec<Point>),
     /// Diagonal crosses, given by half of their common width and the centre of each.
     Crosses(f32, Vec<Point>),
-    Lines(Vec<(Point, Point)>),
+    Lines(Vec<Segment>),
     /// A polyline.
     Path(Vec<Point>),
     /// A polygon.
     Area(Vec<Point>),
     /// Rectangles, given by opposite corners.
     Boxes(Vec<(Point, Point)>),
-    /// Text labels and their anchor points.
-    Words(Anchor, Vec<(Point, String)>),
+    /// Labels with a common alignment.
+    Labels(Anchor, Vec<Label>),
+}
+
+/// A line of text and its anchor point.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Label {
+    pub at: Point,
+    pub text: String,
+}
+
+impl Label {
+    pub const fn new(at: Point, text: String) -> Self {
+        Self { at, text }
+    }
 }
 
 /// Text alignment relative to an anchor point.
@@ -86,7 +99,7 @@ impl Shapes {
             Self::Lines(lines) => lines.is_empty(),
             Self::Path(points) | Self::Area(points) => points.is_empty(),
             Self::Boxes(boxes) => boxes.is_empty(),
-            Self::Words(_, words) => words.is_empty(),
+            Self::Labels(_, labels) => labels.is_empty(),
         }
     }
 }
@@ -95,14 +108,14 @@ pub fn layer(color: Color, alpha: f32, ink: Ink, shapes: Shapes) -> Layer {
     Layer { color, alpha, ink, shapes }
 }
 
-pub fn words(anchor: Anchor, words: Vec<(Point, String)>) -> Layer {
-    layer(Color::Muted, 1.0, Ink::Fill, Shapes::Words(anchor, words))
+pub fn label_layer(anchor: Anchor, labels: Vec<Label>) -> Layer {
+    layer(Color::Muted, 1.0, Ink::Fill, Shapes::Labels(anchor, labels))
 }
 
-/// Shortens a line by `room` pixels at both ends, so that it does not overlap the nodes that it connects.
-pub fn trimmed((from, to): (Point, Point), room: f32) -> (Point, Point) {
-    let trim = (room / from.distance(to).max(1.0)).min(0.45);
-    (from.toward(to, trim), to.toward(from, trim))
+/// Shortens a line by `margin` pixels at both ends, so that it does not overlap the nodes that it connects.
+pub fn trimmed(Segment { from, to }: Segment, margin: f32) -> Segment {
+    let trim = (margin / from.distance(to).max(1.0)).min(0.45);
+    Segment::new(from.toward(to, trim), to.toward(from, trim))
 }
 
 /// Returns outlined circles with the outer radius `radius`.
@@ -112,10 +125,10 @@ pub fn ring(color: Color, radius: f32, places: Vec<Point>) -> Layer {
 }
 
 /// Returns the two strokes of an arrowhead.
-pub fn head(from: Point, to: Point, size: f32) -> [(Point, Point); 2] {
+pub fn arrowhead(from: Point, to: Point, size: f32) -> [Segment; 2] {
     let angle = (to.y - from.y).atan2(to.x - from.x);
     [0.5, -0.5].map(|turn: f32| {
         let back = angle + std::f32::consts::PI + turn;
-        (to, to.offset_by_angle(back, size))
+        Segment::new(to, to.offset_by_angle(back, size))
     })
 }

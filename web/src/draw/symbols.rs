@@ -1,9 +1,9 @@
 //! Inline SVG symbols of nodes and messages, for legends, tables and cards. They are generated from the same
 //! drawing code as the canvas, so that they look identical.
 
-use super::layout::Point;
+use super::layout::{Point, Segment};
 use super::nodes::{Message, Node, State, WriteState, messages, nodes};
-use super::shapes::{Color, Ink, Layer, Shapes, head, layer};
+use super::shapes::{Color, Ink, Layer, Shapes, arrowhead, layer};
 use std::fmt::Write;
 use yew::prelude::*;
 
@@ -37,13 +37,13 @@ impl Symbol {
     fn html(self) -> Html {
         let from = Point::new(1.0, SIDE / 2.0);
         let to = Point::new(SIDE - 1.0, SIDE / 2.0);
-        let line = Shapes::Lines(vec![(from, to)]);
+        let line = Shapes::Lines(vec![Segment::new(from, to)]);
         let (color, ink, shapes) = match self {
             Self::Node(state, write) => return node_symbol(state, write),
             Self::Message { is_payload } => return message_symbol(is_payload, false),
             Self::Lost => return message_symbol(true, true),
             Self::Arrow(color, ink) => {
-                let head = Shapes::Lines(head(from, to, 6.0).to_vec());
+                let head = Shapes::Lines(arrowhead(from, to, 6.0).to_vec());
                 return to_svg(&[layer(color, 1.0, ink, line), layer(color, 1.0, Ink::Stroke(1.75), head)]);
             }
             Self::Line(color, ink) => (color, ink, line),
@@ -134,7 +134,7 @@ fn outline(shapes: &Shapes) -> String {
             }
         }
         Shapes::Lines(lines) => {
-            for (from, to) in lines {
+            for Segment { from, to } in lines {
                 add(format_args!("M{} {}L{} {}", from.x, from.y, to.x, to.y));
             }
         }
@@ -143,7 +143,7 @@ fn outline(shapes: &Shapes) -> String {
                 add(format_args!("M{} {}H{}V{}H{}z", from.x, from.y, to.x, to.y, from.x));
             }
         }
-        Shapes::Path(_) | Shapes::Area(_) | Shapes::Words(..) => {}
+        Shapes::Path(_) | Shapes::Area(_) | Shapes::Labels(..) => {}
     }
     path
 }
@@ -158,8 +158,8 @@ mod tests {
         assert_eq!(outline(&Shapes::Circles(6.0, at.clone())), "M2 8a6 6 0 1 0 12 0a6 6 0 1 0 -12 0");
         assert_eq!(outline(&Shapes::Diamonds(6.0, at.clone())), "M8 2l6 6l-6 6l-6 -6z");
         assert_eq!(outline(&Shapes::Crosses(4.0, at)), "M4 4l8 8M12 4l-8 8");
-        let line = (Point::new(1.0, 2.0), Point::new(3.0, 4.0));
+        let line = Segment::new(Point::new(1.0, 2.0), Point::new(3.0, 4.0));
         assert_eq!(outline(&Shapes::Lines(vec![line])), "M1 2L3 4");
-        assert_eq!(outline(&Shapes::Boxes(vec![line])), "M1 2H3V4H1z");
+        assert_eq!(outline(&Shapes::Boxes(vec![(line.from, line.to)])), "M1 2H3V4H1z");
     }
 }

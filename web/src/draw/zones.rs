@@ -2,6 +2,8 @@
 //! Nodes that the caller lists as outliers are placed outside the disc.
 
 use super::layout::{Layout, Point, Shape};
+use super::shapes::Label;
+use crate::browser::canvas::Size;
 
 /// The golden angle in radians. A spiral with this step fills a disc evenly for any node count.
 const GOLDEN_ANGLE: f32 = 2.399_963;
@@ -41,24 +43,24 @@ pub struct Discs {
     pub centers: Vec<Point>,
     pub radius: f32,
     /// The centre position and text of each caption.
-    pub labels: Vec<(Point, String)>,
+    pub labels: Vec<Label>,
 }
 
 impl Zones {
     /// Lays out the zones with space for outliers around each disc.
-    pub fn lay_out(&self, size: (f32, f32)) -> (Discs, Layout) {
+    pub fn lay_out(&self, size: Size) -> (Discs, Layout) {
         self.lay_out_with(size, |width, height| width.min(height) * SPAN)
     }
 
     /// Lays out the zones with discs as large as their captions allow.
-    pub fn fill(&self, size: (f32, f32)) -> (Discs, Layout) {
+    pub fn fill(&self, size: Size) -> (Discs, Layout) {
         self.lay_out_with(size, |width, height| {
             (width * 0.9).min(height - CAPTIONS_PX).max(width.min(height) / 2.0)
         })
     }
 
     /// `diameter` returns the size of a disc for the width and height that are available to its zone.
-    fn lay_out_with(&self, (width, height): (f32, f32), diameter: fn(f32, f32) -> f32) -> (Discs, Layout) {
+    fn lay_out_with(&self, Size { width, height }: Size, diameter: fn(f32, f32) -> f32) -> (Discs, Layout) {
         let Self { titles, of_nodes: zones, outliers } = self;
         let cell =
             |columns: usize| (width / columns as f32, height / titles.len().div_ceil(columns).max(1) as f32);
@@ -90,19 +92,19 @@ impl Zones {
             ..Layout::default()
         };
         let centers: Vec<Point> = (0..titles.len()).map(center).collect();
-        let words = centers.iter().zip(titles).flat_map(|(at, [above, below])| {
+        let labels = centers.iter().zip(titles).flat_map(|(at, [above, below])| {
             [(-1.0, above), (1.0, below)]
-                .map(|(side, text)| (Point::new(at.x, at.y + side * (radius + 11.0)), text.clone()))
+                .map(|(side, text)| Label::new(Point::new(at.x, at.y + side * (radius + 11.0)), text.clone()))
         });
-        let mut words: Vec<_> = words.collect();
+        let mut labels: Vec<_> = labels.collect();
         for outlier in outliers {
             let at = centers[zones[outlier.node]].offset_by_angle(outlier.angle, radius * outlier.distance);
             let at =
                 Point::new(at.x.min(width - EDGE_PX).max(EDGE_PX), at.y.min(height - EDGE_PX).max(EDGE_PX));
-            words.push((Point::new(at.x, at.y - node_radius - 11.0), outlier.label.clone()));
+            labels.push(Label::new(Point::new(at.x, at.y - node_radius - 11.0), outlier.label.clone()));
             layout.nodes[outlier.node] = at;
         }
-        (Discs { labels: words, centers, radius }, layout)
+        (Discs { labels, centers, radius }, layout)
     }
 }
 
@@ -112,9 +114,11 @@ mod tests {
 
     #[test]
     fn nodes_are_inside_their_zone_without_overlap() {
-        for (count, nodes, size) in
-            [(1, 1, (900.0, 600.0)), (2, 1_000, (900.0, 600.0)), (5, 50, (370.0, 330.0))]
-        {
+        for (count, nodes, size) in [
+            (1, 1, Size::new(900.0, 600.0)),
+            (2, 1_000, Size::new(900.0, 600.0)),
+            (5, 50, Size::new(370.0, 330.0)),
+        ] {
             let zones: Vec<usize> = (0..nodes).map(|node| node % count).collect();
             let titles = vec![Default::default(); count];
             let (discs, layout) = Zones { titles, of_nodes: zones.clone(), outliers: vec![] }.lay_out(size);

@@ -3,6 +3,7 @@
 use super::action::Action;
 use super::state::Simulation;
 use super::state::tests::Pair;
+use crate::browser::canvas::Size;
 use crate::draw::layout::Point;
 use crate::draw::views::ViewKind;
 use crate::protocol::{PlaybackCommand, ViewRequest};
@@ -104,7 +105,7 @@ fn large_cluster_shows_subset_of_lanes() {
 #[test]
 fn dragged_node_stays_at_drop_position() {
     let mut pair = Pair::new();
-    let size = (900.0, 600.0);
+    let size = Size::new(900.0, 600.0);
     let far = Point::new(820.0, 70.0);
     pair.dispatch(Action::Do(crate::protocol::operation::even_zones(2, 50)));
     pair.play_to(100_000);

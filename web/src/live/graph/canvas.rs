@@ -6,6 +6,7 @@ use super::input::{self, MESH_MAX, PULSE_MS};
 use super::symbols::{self, Fill};
 use crate::browser::time::{Frames, now_ms};
 use crate::browser::{Listener, canvas::place_of, page};
+use crate::draw::layout::Edge;
 use crate::draw::nodes::WriteState;
 use crate::draw::{figure::Figure, layout::Point, painter::Painter, scene::Scene, views::ViewKind};
 use crate::live::model::flash::{Flash, TRAVEL_MS};
@@ -45,7 +46,7 @@ pub(in crate::live) struct Graph {
     painter: Painter,
     figure: Figure,
     fills: Vec<Fill>,
-    connections: Vec<(u32, u32)>,
+    connections: Vec<Edge>,
     /// The member under the pointer or the keyboard cursor. Its connections are highlighted.
     selected: Option<NodeId>,
     flashes: Vec<Flash>,
@@ -182,8 +183,8 @@ impl Graph {
         }
         self.fills = screen.rows.iter().map(|row| fill(row, screen, *kind)).collect();
         self.figure.update(*kind, cluster, self.painter.size());
-        if is_compact && self.figure.names.len() < screen.rows.len() * 3 / 4 {
-            self.figure.names.clear();
+        if is_compact && self.figure.node_labels.len() < screen.rows.len() * 3 / 4 {
+            self.figure.node_labels.clear();
         }
         self.is_changed = true;
     }
@@ -207,9 +208,7 @@ impl Graph {
         }
         let layout = &self.figure.layout;
         let selected = self.selected_index(screen);
-        let peer =
-            |&(a, b): &(u32, u32)| [(a, b), (b, a)].into_iter().find(|(end, _)| Some(*end) == selected);
-        let linked = self.connections.iter().filter_map(peer).map(|(_, peer)| peer).collect();
+        let linked = self.connections.iter().filter_map(|edge| edge.other_end(selected?)).collect();
         let [highlights, rings] = Scene { selected, linked, ..Scene::default() }.layers(&self.figure);
         let members = layout
             .nodes

@@ -3,6 +3,7 @@
 
 use super::symbols::in_blue;
 use crate::draw::figure::TreeMember;
+use crate::draw::layout::{Edge, Segment};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Cluster, layout::Layout, nodes};
 use crate::format::natural_order;
@@ -73,25 +74,30 @@ pub(super) fn cluster(view: &View, rows: &[MemberRow]) -> Cluster {
 }
 
 /// Returns each connection once: those of the connected node, and those that other members have reported.
-fn connections(view: &View, rows: &[MemberRow]) -> Vec<(u32, u32)> {
+fn connections(view: &View, rows: &[MemberRow]) -> Vec<Edge> {
     let own = rows.iter().position(|row| row.is_self).map(|at| at as u32);
-    let mut pairs: Vec<(u32, u32)> =
-        (0..).zip(rows).filter(|(_, row)| row.is_linked).filter_map(|(at, _)| Some((own?, at))).collect();
+    let mut edges: Vec<Edge> = (0..)
+        .zip(rows)
+        .filter(|(_, row)| row.is_linked)
+        .filter_map(|(at, _)| Some(Edge::new(own?, at)))
+        .collect();
     for (at, row) in (0..).zip(rows).filter(|(_, row)| !row.is_self) {
         let report = view.queries.reports.get(&row.id).filter(|report| report.error.is_none());
         let reported = report.iter().flat_map(|report| &report.peers);
         let peers = reported.chain(&row.hubs).filter_map(|peer| index(rows, peer));
-        pairs.extend(peers.filter(|peer| Some(*peer) != own).map(|peer| (at, peer)));
+        edges.extend(peers.filter(|peer| Some(*peer) != own).map(|peer| Edge::new(at, peer)));
     }
-    pairs.retain(|(a, b)| a != b && [a, b].iter().all(|at| rows[**at as usize].health.is_up()));
-    for (a, b) in &mut pairs {
-        if a > b {
-            std::mem::swap(a, b);
+    edges.retain(|Edge { from, to }| {
+        from != to && [from, to].iter().all(|at| rows[**at as usize].health.is_up())
+    });
+    for Edge { from, to } in &mut edges {
+        if from > to {
+            std::mem::swap(from, to);
         }
     }
-    sort(&mut pairs);
-    pairs.dedup();
-    pairs
+    sort(&mut edges);
+    edges.dedup();
+    edges
 }
 
 /// Returns the layers for the messages that are in flight at `now_ms`, and for the writes that have just
@@ -107,7 +113,7 @@ pub(super) fn messages(
     let mut pulses = Vec::new();
     for flash in flashes {
         let ends = index(rows, &flash.from).zip(index(rows, &flash.to));
-        let Some((from, to)) = ends.and_then(|(from, to)| layout.line(from, to)) else { continue };
+        let Some(Segment { from, to }) = ends.and_then(|(from, to)| layout.line(from, to)) else { continue };
         let progress = |start_ms: f64, span_ms: f64| {
             let part = ((now_ms - start_ms) / span_ms) as f32;
             (0.0..=1.0).contains(&part).then_some(if is_still { 0.5 } else { part })
@@ -119,7 +125,7 @@ pub(super) fn messages(
                 Color::Band,
                 0.6 * (1.0 - part),
                 Ink::Stroke(1.25),
-                Shapes::Lines(vec![(from, to)]),
+                Shapes::Lines(vec![Segment::new(from, to)]),
             ));
         }
         if let Some(part) = progress(flash.departs_ms, TRAVEL_MS) {

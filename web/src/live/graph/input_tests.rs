@@ -1,4 +1,5 @@
 use super::*;
+use crate::browser::canvas::Size;
 use crate::draw::layout::Point;
 use crate::draw::{figure::Figure, views::ViewKind};
 use crate::live::fixtures::{id, member, own, snapshot, status, writer};
@@ -23,7 +24,7 @@ fn alive(names: &[&str]) -> View {
     view(names.iter().map(|name| member(name, Status::Alive)))
 }
 
-fn figure(view: &View, kind: ViewKind, size: (f32, f32)) -> Figure {
+fn figure(view: &View, kind: ViewKind, size: Size) -> Figure {
     Figure::new(kind, cluster(view, &rows(view, 0)), size)
 }
 
@@ -41,7 +42,7 @@ fn every_member_is_placed_inside_the_canvas() {
         let view = view((0..count).map(|at| member(&format!("member-{at}"), Status::Alive)));
         for (width, height) in [(520.0, 220.0), (340.0, 300.0)] {
             for kind in [ViewKind::Ring, ViewKind::Tree, ViewKind::Grid] {
-                let nodes = figure(&view, kind, (width, height)).layout.nodes;
+                let nodes = figure(&view, kind, Size::new(width, height)).layout.nodes;
                 let is_inside = |at: &Point| at.x > 0.0 && at.x < width && at.y > 0.0 && at.y < height;
                 assert!(nodes.len() == count + 1, "{kind:?}, {count}, {width}: {nodes:?}");
                 assert!(nodes.iter().all(is_inside), "{kind:?}, {count}, {width}: {nodes:?}");
@@ -55,9 +56,9 @@ fn failed_members_are_labelled_in_a_crowded_ring() {
     for failed in 40..44 {
         let status = |at| if at == failed { Status::Down } else { Status::Alive };
         let view = view((0..100).map(|at| member(&format!("n{at}"), status(at))));
-        let labels = figure(&view, ViewKind::Ring, (390.0, 300.0)).names;
+        let labels = figure(&view, ViewKind::Ring, Size::new(390.0, 300.0)).node_labels;
         assert!(labels.len() < 50, "{labels:?}");
-        assert!(labels.iter().any(|(_, name)| *name == format!("n{failed}")), "{labels:?}");
+        assert!(labels.iter().any(|label| label.text == format!("n{failed}")), "{labels:?}");
     }
 }
 
@@ -87,7 +88,7 @@ fn connections_of_all_responding_members_are_drawn_once() {
         };
         view.queries.reports.insert(id(name), report);
     }
-    assert_eq!(connections(&view, &rows(&view, 0)), [(0, 1), (1, 2)]);
+    assert_eq!(connections(&view, &rows(&view, 0)), [Edge::new(0, 1), Edge::new(1, 2)]);
 }
 
 #[test]
@@ -120,7 +121,7 @@ fn only_alive_members_are_filled_and_problems_are_not_green() {
 #[test]
 fn write_travels_and_then_pulses_at_its_receiver() {
     let view = alive(&["b"]);
-    let layout = figure(&view, ViewKind::Ring, (400.0, 300.0)).layout;
+    let layout = figure(&view, ViewKind::Ring, Size::new(400.0, 300.0)).layout;
     let flash = |from| [Flash { from: id(from), to: id("a"), is_payload: true, departs_ms: 100.0 }];
     let drawn = |from, is_still, now_ms| messages(&layout, &rows(&view, 0), &flash(from), is_still, now_ms);
     let times = [99.0, 100.0, 101.0 + TRAVEL_MS, 101.0 + TRAVEL_MS + PULSE_MS];

@@ -2,7 +2,7 @@
 //!
 //! Live uses green for health, so it draws writes in blue, whereas the Lab draws them in green.
 
-use crate::draw::layout::Point;
+use crate::draw::layout::{Point, Segment};
 use crate::draw::nodes::{self, Message, Node, State, WriteState};
 use crate::draw::shapes::{Color, Ink, Layer, Shapes, layer};
 use crate::draw::symbols::to_svg;
@@ -62,10 +62,12 @@ pub(super) fn members(members: &[(Point, Health, Fill)], radius: f32) -> Vec<Lay
             .map(|(at, ..)| *at)
     };
     let stroke = |at: Point, from: f32, to: f32| {
-        (Point::new(at.x, at.y + from * radius), Point::new(at.x, at.y + to * radius))
+        Segment::new(Point::new(at.x, at.y + from * radius), Point::new(at.x, at.y + to * radius))
     };
     let marks = with(Fill::Attention).flat_map(|at| [stroke(at, -0.55, 0.1), stroke(at, 0.4, 0.55)]);
-    let bar = |at: Point| (Point::new(at.x - radius / 2.0, at.y), Point::new(at.x + radius / 2.0, at.y));
+    let bar = |at: Point| {
+        Segment::new(Point::new(at.x - radius / 2.0, at.y), Point::new(at.x + radius / 2.0, at.y))
+    };
     let marks = marks.chain(with(Fill::Critical).map(bar));
     let mut layers = in_blue(nodes::nodes(&members.iter().map(node).collect::<Vec<_>>(), radius));
     layers.extend([
@@ -138,7 +140,7 @@ pub(super) fn legend(
     );
     let ring = |radius| layer(Color::Alive, 1.0, Ink::Stroke(1.25), Shapes::Circles(radius, vec![CENTRE]));
     entries.push((to_svg(&[ring(7.0), ring(3.5)]), "connected node"));
-    let line = Shapes::Lines(vec![(Point::new(1.0, 8.0), Point::new(15.0, 8.0))]);
+    let line = Shapes::Lines(vec![Segment::new(Point::new(1.0, 8.0), Point::new(15.0, 8.0))]);
     entries.extend(lines.map(|label| (to_svg(&[layer(Color::Left, 1.0, Ink::Stroke(1.0), line)]), label)));
     for (is_payload, label) in [(true, "write"), (false, "other message")] {
         let message = Message { from: CENTRE, to: CENTRE, progress: 1.0, is_payload, is_lost: false };

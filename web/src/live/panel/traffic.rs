@@ -1,5 +1,6 @@
 //! Charts of the connected node's messages and bytes per second.
 
+use crate::draw::chart::DataPoint;
 use crate::draw::line_chart::{ChartData, LineChart, Series};
 use crate::format::{amount, bytes};
 use crate::live::model::rates::{Rates, SECONDS_MAX};
@@ -29,7 +30,7 @@ fn chart(view: &View, name: &'static str, values: fn(Rates) -> [f64; 2], format:
         // Omit the newest second, because it is incomplete and its rate would fluctuate.
         let seconds = ((newest + 1).saturating_sub(count)..newest).zip(view.rates.seconds());
         let points = seconds.map(|(second, rates)| {
-            (second * SECOND_US, rates.map_or(f32::NAN, |rates| values(rates)[index] as f32))
+            DataPoint::new(second * SECOND_US, rates.map_or(f32::NAN, |rates| values(rates)[index] as f32))
         });
         Series { label, class, points: points.collect() }
     };

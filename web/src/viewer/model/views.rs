@@ -4,6 +4,7 @@
 use crate::draw::views::ViewKind;
 use crate::format::group;
 use crate::protocol::{MATRIX_NODES_MAX, ReportOptions, ViewData, ViewRequest};
+use crate::ui::Choice;
 use crate::viewer::model::state::ROWS_PER_PAGE;
 use crate::viewer::model::state::Viewer;
 use rumormill_core::{Strategy, sort::sort};
@@ -164,8 +165,8 @@ impl Viewer {
 
     /// Returns the value and label of each option in the drop-down list that chooses which write to
     /// highlight. The first option always selects whichever write is the latest.
-    pub fn write_choices(&self) -> Vec<(String, String)> {
-        let mut choices = vec![(String::new(), "latest write".to_owned())];
+    pub fn write_choices(&self) -> Vec<Choice> {
+        let mut choices = vec![Choice::new("", "latest write")];
         choices.extend(self.latest.writes.iter().map(|write| {
             let least =
                 if self.is_recording() && write.informed < self.latest.spread.up { "at least " } else { "" };
@@ -178,7 +179,7 @@ impl Viewer {
                 write.informed,
                 self.latest.spread.up
             );
-            (write.number.to_string(), words)
+            Choice::new(write.number.to_string(), words)
         }));
         choices
     }

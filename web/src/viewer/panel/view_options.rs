@@ -41,15 +41,13 @@ pub(crate) fn window(
     }
 }
 
-/// Renders the selector for the write or key whose propagation is highlighted. Each choice is a value and a
-/// label.
+/// Renders the selector for the write or key whose propagation is highlighted.
 pub(crate) fn track_selector(
     name: &'static str,
     chosen: Option<String>,
-    choices: Vec<(String, String)>,
+    options: Vec<Choice>,
     onchange: Callback<String>,
 ) -> Html {
-    let options: Vec<_> = choices.into_iter().map(|(value, words)| Choice::new(value, words)).collect();
     html! {
         <label class={classes!("by-write", name)}>
             <span class="muted">{ "Track" }</span>

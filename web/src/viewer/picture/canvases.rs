@@ -1,6 +1,7 @@
 //! The viewer's canvases. On each animation frame, those whose content changed are repainted from the worker's
 //! last report.
 
+use crate::draw::layout::Edge;
 use crate::draw::scene::{Hit, Scene};
 use crate::draw::sequence_diagram::{Clock, Diagram};
 use crate::draw::views::{Form, ViewKind};
@@ -205,7 +206,7 @@ impl Canvases {
         if let Some(detail) =
             view.latest.detail.as_ref().filter(|detail| Some(detail.node) == view.selection.node)
         {
-            scene.path = detail.path.iter().map(|hop| (hop.from, hop.to)).collect();
+            scene.write_path = detail.path.iter().map(|hop| Edge::new(hop.from, hop.to)).collect();
             scene.linked = detail.internals.as_ref().map(|inside| inside.linked.clone()).unwrap_or_default();
         }
         scene
@@ -266,11 +267,9 @@ impl Canvases {
         if !(self.chart_painter.fit() | update_cache_key(&mut self.chart_key, chart_key)) {
             return;
         }
-        let (width, height) = self.chart_painter.size();
         let chart = Chart {
             names: &self.names,
-            width,
-            height,
+            size: self.chart_painter.size(),
             ..Chart::of(view, paint_options.theory, paint_options.band)
         };
         self.chart_painter.paint(chart::layers(&chart), paint_options.is_dark);

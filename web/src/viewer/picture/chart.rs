@@ -2,10 +2,11 @@
 //! prediction of that fraction, its range across simulations with different random seeds, and a mark for each
 //! operation.
 
-use crate::draw::chart::{Plot, TimeAxis, area_between};
-use crate::draw::layout::Point;
+use crate::browser::canvas::Size;
+use crate::draw::chart::{DataPoint, Plot, TimeAxis, area_between};
+use crate::draw::layout::{Point, Segment};
 use crate::draw::line_chart::{percent, value_at};
-use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
+use crate::draw::shapes::{Anchor, Color, Ink, Label, Layer, Shapes, label_layer, layer};
 use crate::format::group;
 use crate::protocol::Sample;
 use crate::protocol::TimedOperation;
@@ -37,12 +38,11 @@ pub struct Chart<'a> {
     pub since_us: Option<u64>,
     /// The theoretical curve: microseconds since the latest write, and the fraction of nodes expected to have
     /// it.
-    pub theory: Option<&'a [(u64, f32)]>,
+    pub theory: Option<&'a [DataPoint]>,
     /// A shaded band that shows how write propagation varies across simulations with different random seeds.
     /// Its times are relative to the latest write.
     pub band: Option<&'a Band>,
-    pub width: f32,
-    pub height: f32,
+    pub size: Size,
 }
 
 /// The left margin in pixels, which contains the labels of the vertical axis. It must match the stylesheet.
@@ -77,13 +77,12 @@ impl<'a> Chart<'a> {
             since_us: view.latest.spread.since_us,
             theory: theory.map(|line| line.points.as_slice()),
             band,
-            width: 0.0,
-            height: 0.0,
+            size: Size::default(),
         }
     }
 
     fn plot(&self) -> Plot {
-        let plot = Plot::new((self.width, self.height), [TOP, EDGE, BOTTOM, LEFT], self.range.end_us());
+        let plot = Plot::new(self.size, [TOP, EDGE, BOTTOM, LEFT], self.range.end_us());
         Plot { start_us: self.range.start_us, ..plot }
     }
 
@@ -105,7 +104,7 @@ impl<'a> Chart<'a> {
             lines.push(format!("{have} the write: {} of {}", group(sample.informed), group(sample.up)));
         }
         let since_write =
-            |points: &[(u64, f32)]| value_at(points, at_us.checked_sub(self.since_us?)?).map(percent);
+            |points: &[DataPoint]| value_at(points, at_us.checked_sub(self.since_us?)?).map(percent);
         lines.extend(self.theory.and_then(since_write).map(|part| format!("Theory: {part}")));
         if let Some([Some(low), _, Some(high)]) =
             self.band.map(|band| band.percentiles().map(|curve| since_write(&curve)))
@@ -122,9 +121,10 @@ impl<'a> Chart<'a> {
 /// Returns the chart's drawing layers, bottom first.
 pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     let plot = chart.plot();
-    let from_write = |values: &[(u64, f32)]| -> Vec<Point> {
-        let values = values.iter().filter_map(|(at_us, part)| Some((chart.since_us? + at_us, *part)));
-        values.filter(|(at_us, _)| *at_us <= plot.end_us).map(|(at_us, part)| plot.at(at_us, part)).collect()
+    let from_write = |values: &[DataPoint]| -> Vec<Point> {
+        let Some(since_us) = chart.since_us else { return Vec::new() };
+        let visible = values.iter().filter(|point| since_us + point.at_us <= plot.end_us);
+        visible.map(|point| plot.at(since_us + point.at_us, point.value)).collect()
     };
     let [low, median, high] =
         chart.band.map(Band::percentiles).unwrap_or_default().map(|values| from_write(&values));
@@ -135,18 +135,21 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
     // The last sample before the visible range gives the value at its left edge.
     let first = samples.partition_point(|sample| sample.at_us <= plot.start_us).saturating_sub(1);
     let shown = samples[first..].iter().take_while(|sample| sample.at_us <= end_us);
-    let mut values: Vec<_> = shown.map(|sample| (sample.at_us, informed_fraction(sample))).collect();
+    let mut values: Vec<_> =
+        shown.map(|sample| DataPoint::new(sample.at_us, informed_fraction(sample))).collect();
     // Extend the curve with the current value, because more nodes may have received the write since the last
     // sample.
     let part_now = if chart.range.contains(chart.now_us) { chart.part_now } else { None };
-    values.extend(values.last().map(|(_, last)| (end_us, part_now.unwrap_or(*last))));
+    values.extend(values.last().map(|last| DataPoint::new(end_us, part_now.unwrap_or(last.value))));
     let measured = plot.steps(&values);
     let mut layers = vec![
         plot.grid(1),
         time_labels(&plot, chart.epoch_us),
-        words(
+        label_layer(
             Anchor::End,
-            [0.0, 1.0].map(|part| (plot.at(0, part).offset_by_angle(0.0, -7.0), percent(part))).to_vec(),
+            [0.0, 1.0]
+                .map(|part| Label::new(plot.at(0, part).offset_by_angle(0.0, -7.0), percent(part)))
+                .to_vec(),
         ),
         layer(Color::Band, 0.2, Ink::Fill, Shapes::Area(area_between(high, &low))),
         layer(Color::Band, 0.6, Ink::Stroke(1.0), Shapes::Path(median)),
@@ -168,11 +171,11 @@ pub fn layers(chart: &Chart<'_>) -> Vec<Layer> {
 fn time_labels(plot: &Plot, epoch_us: Option<u64>) -> Layer {
     let label_px = if epoch_us.is_some() { 90.0 } else { 70.0 };
     let axis = TimeAxis::new(plot, ((plot.right - plot.left) / label_px) as u64, epoch_us);
-    let ticks = axis.ticks().map(|(at_us, label)| (plot.tick(at_us), label));
+    let ticks = axis.ticks().map(|(at_us, label)| Label::new(plot.tick(at_us), label));
     // Omit labels that would be clipped at the right edge. Half a character is about 3 pixels wide.
-    words(
+    label_layer(
         Anchor::Middle,
-        ticks.filter(|(at, label)| at.x + label.len() as f32 * 3.0 < plot.right + EDGE).collect(),
+        ticks.filter(|label| label.at.x + label.text.len() as f32 * 3.0 < plot.right + EDGE).collect(),
     )
 }
 
@@ -184,11 +187,11 @@ fn informed_fraction(sample: &Sample) -> f32 {
 fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
     let display_name = |node: u32| chart.names.get(node as usize).cloned().unwrap_or_default();
     let shown = || chart.series.operations().iter().filter(|timed| chart.range.contains(timed.at_us));
-    let line = |wanted: bool| -> Vec<(Point, Point)> {
+    let line = |wanted: bool| -> Vec<Segment> {
         let of = shown().filter(|TimedOperation { operation, .. }| is_fault(operation) == wanted);
-        of.map(|timed| plot.span(timed.at_us, timed.at_us)).collect()
+        of.map(|timed| plot.vertical_line(timed.at_us)).collect()
     };
-    let mut names: Vec<(Point, String)> = Vec::new();
+    let mut names: Vec<Label> = Vec::new();
     let mut free_from = f32::NEG_INFINITY;
     for together in chart.series.operations().chunk_by(|a, b| a.at_us == b.at_us) {
         let TimedOperation { at_us, operation } = &together[0];
@@ -202,13 +205,13 @@ fn operations(chart: &Chart<'_>, plot: &Plot) -> Vec<Layer> {
         let width = text.len() as f32 * 6.5;
         if chart.range.contains(*at_us) && x >= free_from && x + width < plot.right + EDGE {
             free_from = x + width + 6.0;
-            names.push((Point::new(x - 1.0, plot.top - 9.0), text));
+            names.push(Label::new(Point::new(x - 1.0, plot.top - 9.0), text));
         }
     }
     vec![
         layer(Color::Muted, 0.6, Ink::Stroke(1.0), Shapes::Lines(line(false))),
         layer(Color::Down, 0.9, Ink::Stroke(1.25), Shapes::Lines(line(true))),
-        words(Anchor::Start, names),
+        label_layer(Anchor::Start, names),
     ]
 }
 

@@ -1,5 +1,6 @@
 use super::*;
 use crate::protocol::{Operation, TimedOperation};
+use crate::worker::batch::band::BandPoint;
 
 fn series(points: &[(u64, u32)], operations: &[(u64, Operation)]) -> Series {
     let mut series = Series::default();
@@ -31,8 +32,7 @@ fn chart(series: &Series, now_ms: u64) -> Chart<'_> {
         since_us: None,
         theory: None,
         band: None,
-        width: 640.0,
-        height: 240.0,
+        size: Size::new(640.0, 240.0),
     }
 }
 
@@ -45,7 +45,7 @@ fn path(layers: &[Layer], color: Color) -> Option<Vec<Point>> {
 
 fn words(layers: &[Layer]) -> Vec<String> {
     let of = layers.iter().flat_map(|layer| match &layer.shapes {
-        Shapes::Words(_, words) => words.iter().map(|(_, text)| text.clone()).collect(),
+        Shapes::Labels(_, labels) => labels.iter().map(|label| label.text.clone()).collect(),
         _ => Vec::new(),
     });
     of.collect()
@@ -66,14 +66,13 @@ fn shapes_stay_on_canvas() {
     let operations = [(500, Operation::Crash(7)), (510, Operation::Heal), (89_000, Operation::Cut(vec![1]))];
     let points: Vec<(u64, u32)> = (0..900).map(|n| (n * 100, (n % 11) as u32)).collect();
     let series = series(&points, &operations);
-    let theory = [(0, 0.1), (1_000_000, 0.5), (900_000_000, 1.0)];
+    let theory = [DataPoint::new(0, 0.1), DataPoint::new(1_000_000, 0.5), DataPoint::new(900_000_000, 1.0)];
     for now_ms in [0, 1, 2_999, 60_000, 90_000] {
         for (width, height) in [(640.0, 240.0), (320.0, 180.0)] {
             let chart = Chart {
                 since_us: Some(400_000),
                 theory: Some(&theory),
-                width,
-                height,
+                size: Size::new(width, height),
                 range: TimeRange { start_us: 0, span_us: (now_ms * 1_000).max(5_000_000) },
                 ..chart(&series, now_ms)
             };
@@ -82,10 +81,9 @@ fn shapes_stay_on_canvas() {
                     |point: &Point| (0.0..=width).contains(&point.x) && (0.0..=height).contains(&point.y);
                 let points: Vec<Point> = match layer.shapes {
                     Shapes::Path(points) | Shapes::Area(points) => points,
-                    Shapes::Lines(pairs) | Shapes::Boxes(pairs) => {
-                        pairs.iter().flat_map(|p| [p.0, p.1]).collect()
-                    }
-                    Shapes::Words(_, words) => words.iter().map(|word| word.0).collect(),
+                    Shapes::Lines(lines) => lines.iter().flat_map(|line| [line.from, line.to]).collect(),
+                    Shapes::Boxes(pairs) => pairs.iter().flat_map(|p| [p.0, p.1]).collect(),
+                    Shapes::Labels(_, labels) => labels.iter().map(|label| label.at).collect(),
                     _ => Vec::new(),
                 };
                 let outside = points.iter().find(|point| !inside(point));
@@ -98,7 +96,7 @@ fn shapes_stay_on_canvas() {
 #[test]
 fn theory_starts_at_the_write() {
     let series = series(&[(0, 0), (2_000, 1)], &[]);
-    let theory = [(0, 0.1), (1_000_000, 1.0)];
+    let theory = [DataPoint::new(0, 0.1), DataPoint::new(1_000_000, 1.0)];
     let chart = Chart { since_us: Some(2_000_000), theory: Some(&theory), ..chart(&series, 2_500) };
     let line = path(&layers(&chart), Color::Muted).expect("the line is drawn");
     assert_eq!(line.len(), 2);
@@ -131,7 +129,7 @@ fn zoomed_chart_shows_only_its_range() {
 fn tooltip_shows_values_and_nearby_incidents() {
     let series = series(&[(0, 0), (1_000, 5), (2_000, 10)], &[]);
     let incidents = [Incident { at_us: 1_510_000, is_critical: true, text: "n3 down".into() }];
-    let theory = [(0, 0.1), (400_000, 0.6)];
+    let theory = [DataPoint::new(0, 0.1), DataPoint::new(400_000, 0.6)];
     let chart = Chart {
         since_us: Some(1_000_000),
         theory: Some(&theory),
@@ -150,7 +148,10 @@ fn a_cluster_without_nodes_has_no_coverage() {
 #[test]
 fn band_starts_at_write_below_line() {
     let series = series(&[(0, 0), (1_000, 1), (2_000, 10)], &[]);
-    let points = (0..=10u64).map(|n| (n * 100_000, [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0]));
+    let points = (0..=10u64).map(|n| BandPoint {
+        at_us: n * 100_000,
+        percentiles: [n as f32 / 20.0, n as f32 / 15.0, n as f32 / 10.0],
+    });
     let band = Band {
         points: points.collect(),
         runs: 9,

@@ -2,7 +2,7 @@
 
 use crate::draw::figure::{Cluster, TreeMember};
 use crate::draw::labels;
-use crate::draw::layout::{Layout, Point};
+use crate::draw::layout::{Edge, Layout, Point, Segment};
 use crate::draw::nodes::{Message, Node, State, WriteState};
 use crate::draw::scene::{Scene, SceneMessage};
 use crate::protocol::{Flight, Frame, Mark, NodeState, Operation, ViewData};
@@ -25,7 +25,7 @@ pub fn cluster(view: &Viewer, frame: &Frame, names: &[String], moving: Option<&O
         tree_order: frame.marks.iter().enumerate().map(tree_member).collect(),
         parents: view.parents().filter(|parents| parents.len() == names.len()).unwrap_or_default(),
         eager_links: if let ViewData::Links(links) = &view.latest.view_data {
-            Some(links.clone())
+            Some(links.iter().map(|&(from, to)| Edge::new(from, to)).collect())
         } else {
             None
         },
@@ -54,7 +54,7 @@ pub fn scene(
         None => places.zip(&frame.marks).map(|(at, mark)| mark.node(at)).collect(),
     };
     let message = |flight: &Flight| {
-        let (from, to) = layout.line(flight.from.into(), flight.to.into())?;
+        let Segment { from, to } = layout.line(flight.from.into(), flight.to.into())?;
         // If animation is disabled, draw each message at a fixed position close to its receiver.
         let part = if is_still { 0.9 } else { progress(flight, now_us) };
         let message = Message { from, to, progress: part, is_payload: flight.payload, is_lost: flight.lost };

@@ -1,4 +1,5 @@
 use super::*;
+use crate::browser::canvas::Size;
 use crate::draw::shapes::{Color, Ink, Layer, Shapes};
 use crate::draw::{broadcast_tree::BroadcastTree, figure::Figure, scene::Hit, views::ViewKind};
 use crate::protocol::paths::{Path, PathState};
@@ -98,9 +99,12 @@ fn tree_omits_nodes_marked_down() {
     let tree = BroadcastTree::Fixed(rumormill_core::broadcast::tree::Tree { arity: 2, cycles: false });
     let edges = |frame: &Frame| {
         let cluster = cluster(&Viewer::default(), frame, &vec![String::new(); 4], None);
-        Figure::new(ViewKind::Ring, Cluster { tree: Some(tree), ..cluster }, (400.0, 400.0)).lines
+        Figure::new(ViewKind::Ring, Cluster { tree: Some(tree), ..cluster }, Size::new(400.0, 400.0)).lines
     };
-    assert_eq!(edges(&frame), [(layout.nodes[0], layout.nodes[2]), (layout.nodes[0], layout.nodes[3])]);
+    assert_eq!(
+        edges(&frame),
+        [Segment::new(layout.nodes[0], layout.nodes[2]), Segment::new(layout.nodes[0], layout.nodes[3])]
+    );
     frame.active_members = vec![true; 4];
     assert_eq!(edges(&frame).len(), 3, "the crash is not detected yet");
 }
@@ -132,7 +136,7 @@ fn partition_marks_appear_only_when_partitioned() {
 fn cut_path_has_arrowhead_at_each_blocked_end() {
     let layout = Layout::ring(4, 400.0, 400.0);
     let mut frame = frame(&[UP; 4], vec![]);
-    let mut lines = |paths: &[(u16, u16, PathState)]| -> Vec<(Color, Vec<(Point, Point)>)> {
+    let mut lines = |paths: &[(u16, u16, PathState)]| -> Vec<(Color, Vec<Segment>)> {
         frame.paths = paths.iter().map(|&(from, to, state)| Path { from, to, state }).collect();
         let layers = partitions::layers(&layout, &frame).into_iter();
         layers
@@ -145,9 +149,9 @@ fn cut_path_has_arrowhead_at_each_blocked_end() {
     assert_eq!(lines(&[]), []);
     let one_way = lines(&[(0, 2, PathState::CutOneWay)]);
     let [(Color::Down, line), (Color::Down, heads)] = one_way.as_slice() else { panic!("{one_way:?}") };
-    assert!(line[0].0.distance(layout.nodes[0]) < line[0].1.distance(layout.nodes[0]));
+    assert!(line[0].from.distance(layout.nodes[0]) < line[0].to.distance(layout.nodes[0]));
     assert!(heads.len() == 2, "{heads:?}");
-    assert!(heads.iter().all(|stroke| stroke.0 == line[0].1), "{heads:?}");
+    assert!(heads.iter().all(|stroke| stroke.from == line[0].to), "{heads:?}");
     assert_eq!(lines(&[(0, 2, PathState::Cut)])[1].1.len(), 4);
     let slow = lines(&[(1, 3, PathState::Slow), (1, 9, PathState::Slow)]);
     assert!(matches!(slow.as_slice(), [(Color::Suspect, lines)] if lines.len() == 1), "{slow:?}");

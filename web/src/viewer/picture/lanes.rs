@@ -1,7 +1,9 @@
 //! Builds the input for [`crate::draw::sequence_diagram`] from a simulated cluster.
 
 use crate::draw::nodes::{State, WriteState};
-use crate::draw::sequence_diagram::{ClusterEvent, Diagram, Lane, Message, NodeEvent, Phase, UnknownPeriod};
+use crate::draw::sequence_diagram::{
+    ClusterEvent, Diagram, Lane, Message, NodeEvent, Phase, PhaseChange, UnknownPeriod,
+};
 use crate::protocol::{Flight, Frame, Mark, Operation, TimedOperation};
 use rumormill_core::Status;
 
@@ -32,12 +34,12 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
     let Subject { lanes, frame, now_us, .. } = *subject;
     let place = |node: u32| lanes.iter().position(|lane| *lane == node);
     let done = || subject.operations.iter().filter(|timed| timed.at_us <= now_us);
-    let lives = |of: u32| -> Vec<(u64, Phase)> {
+    let stops_and_restarts = |of: u32| -> Vec<PhaseChange> {
         let turn = |TimedOperation { at_us, operation }: &TimedOperation| match *operation {
-            Operation::Crash(node) if node == of => Some((*at_us, Phase::Down)),
-            Operation::Leave(node) if node == of => Some((*at_us, Phase::Left)),
+            Operation::Crash(node) if node == of => Some(PhaseChange::new(*at_us, Phase::Down)),
+            Operation::Leave(node) if node == of => Some(PhaseChange::new(*at_us, Phase::Left)),
             Operation::Restart(node) | Operation::RestartWithData(node) if node == of => {
-                Some((*at_us, Phase::Up))
+                Some(PhaseChange::new(*at_us, Phase::Up))
             }
             _ => None,
         };
@@ -50,14 +52,15 @@ pub fn diagram(subject: &Subject<'_>) -> Diagram {
         let learned_us = subject.arrivals_us.get(at).copied().flatten().filter(|at_us| *at_us <= now_us);
         Lane {
             name: subject.names.get(node as usize).cloned().unwrap_or_default(),
-            phases: phases(frame.marks.get(node as usize), believed, learned_us, &lives(node)),
+            phases: phases(frame.marks.get(node as usize), believed, learned_us, &stops_and_restarts(node)),
             end: believed.map(State::from),
         }
     };
     let message = |flight: &Flight| {
         Some(Message {
             id: flight.id,
-            lanes: (place(flight.from.into())?, place(flight.to.into())?),
+            sender_lane: place(flight.from.into())?,
+            receiver_lane: place(flight.to.into())?,
             sent_us: Some(flight.sent_us),
             arrival_us: Some(flight.sent_us + u64::from(flight.transit_us)),
             is_payload: flight.payload,
@@ -101,25 +104,25 @@ fn phases(
     mark: Option<&Mark>,
     believed: Option<Option<Status>>,
     learned_us: Option<u64>,
-    lives: &[(u64, Phase)],
-) -> Vec<(u64, Phase)> {
-    let (is_up, lives) = match believed {
+    stops_and_restarts: &[PhaseChange],
+) -> Vec<PhaseChange> {
+    let (is_up, stops_and_restarts) = match believed {
         Some(status) => (status.is_some_and(Status::is_active), &[][..]),
-        None => (mark.is_some_and(|mark| mark.state.is_up()), lives),
+        None => (mark.is_some_and(|mark| mark.state.is_up()), stops_and_restarts),
     };
-    if !is_up && lives.last().is_none_or(|(_, phase)| *phase == Phase::Up) {
-        return vec![(0, Phase::Down)];
+    if !is_up && stops_and_restarts.last().is_none_or(|change| change.phase == Phase::Up) {
+        return vec![PhaseChange::new(0, Phase::Down)];
     }
-    let mut phases = [&[(0, Phase::Up)], lives].concat();
+    let mut phases = [&[PhaseChange::new(0, Phase::Up)], stops_and_restarts].concat();
     if let Some(learned_us) = learned_us {
-        let after = phases.partition_point(|(at_us, _)| *at_us <= learned_us);
-        phases.insert(after, (learned_us, Phase::Fresh));
+        let after = phases.partition_point(|change| change.at_us <= learned_us);
+        phases.insert(after, PhaseChange::new(learned_us, Phase::Fresh));
         // The node still has the highlighted write, so any restart since it received the write must have kept
         // its data. Mark the periods after those restarts as having the write too.
         phases[after..]
             .iter_mut()
-            .filter(|(_, phase)| *phase == Phase::Up)
-            .for_each(|(_, phase)| *phase = Phase::Fresh);
+            .filter(|change| change.phase == Phase::Up)
+            .for_each(|change| change.phase = Phase::Fresh);
     }
     phases
 }
@@ -165,9 +168,18 @@ mod tests {
     fn diagram_contains_only_events_of_its_lanes() {
         let diagram = of(&frame(), None);
         assert_eq!(diagram.messages.len(), 1, "node 3 has no lane");
-        assert_eq!((diagram.messages[0].lanes, diagram.messages[0].arrival_us), ((0, 2), Some(300_000)));
-        assert_eq!(diagram.lanes[0].phases, [(0, Phase::Up), (500_000, Phase::Fresh)]);
-        let outage = [(0, Phase::Up), (100, Phase::Down), (300, Phase::Up)];
+        let message = diagram.messages[0];
+        assert_eq!((message.sender_lane, message.receiver_lane), (0, 2));
+        assert_eq!(message.arrival_us, Some(300_000));
+        assert_eq!(
+            diagram.lanes[0].phases,
+            [PhaseChange::new(0, Phase::Up), PhaseChange::new(500_000, Phase::Fresh)]
+        );
+        let outage = [
+            PhaseChange::new(0, Phase::Up),
+            PhaseChange::new(100, Phase::Down),
+            PhaseChange::new(300, Phase::Up),
+        ];
         assert_eq!(diagram.lanes[2].phases, outage, "the write is in the future");
         assert_eq!(diagram.unknown_period, None);
         assert_eq!(
@@ -184,6 +196,6 @@ mod tests {
         let diagram = of(&frame(), Some(&member_statuses));
         let ends: Vec<_> = diagram.lanes.iter().map(|lane| lane.end).collect();
         assert_eq!(ends, [Some(State::Alive), Some(State::Suspect), Some(State::Down)]);
-        assert_eq!(diagram.lanes[2].phases, [(0, Phase::Down)], "the node is marked down");
+        assert_eq!(diagram.lanes[2].phases, [PhaseChange::new(0, Phase::Down)], "the node is marked down");
     }
 }

@@ -1,10 +1,11 @@
 //! Draws the matrix view, with one row per node and one column per member or write. A box marks each
 //! membership status that contradicts the member's actual state.
 
+use crate::browser::canvas::Size;
 use crate::draw::labels::widest_px;
 use crate::draw::layout::Point;
 use crate::draw::nodes::{Node, State, WriteState, nodes};
-use crate::draw::shapes::{Anchor, Color, Ink, Layer, Shapes, layer, words};
+use crate::draw::shapes::{Anchor, Color, Ink, Label, Layer, Shapes, label_layer, layer};
 use crate::format::seconds;
 use crate::protocol::{Mark, Matrix, MatrixCell, WriteLine};
 use rumormill_core::Status;
@@ -20,7 +21,7 @@ pub struct MatrixScene<'a> {
     /// The actual node states; empty if unknown.
     pub marks: &'a [Mark],
     pub selected: Option<u32>,
-    pub size: (f32, f32),
+    pub size: Size,
 }
 
 /// Margins for the row labels, the column labels and the other edges.
@@ -51,7 +52,7 @@ impl MatrixScene<'_> {
     fn cells(&self) -> Cells {
         let columns = self.matrix.columns.max(1);
         let rows = (self.matrix.cells.len() as u32).div_ceil(columns);
-        let (width, height) = self.size;
+        let Size { width, height } = self.size;
         let room_wide = width - LEFT - EDGE;
         let room_high = height - TOP - FOOT;
         if self.writes.is_some() {
@@ -113,10 +114,10 @@ impl MatrixScene<'_> {
         let every = (12.0 / cells.cell_height).ceil().max(1.0) as usize;
         let name = |row: u32| {
             let corner = cells.corner(row, 0);
-            (Point::new(corner.x - 8.0, corner.y + cells.cell_height / 2.0), self.name(row))
+            Label::new(Point::new(corner.x - 8.0, corner.y + cells.cell_height / 2.0), self.name(row))
         };
         let names = (0..cells.rows).step_by(every).map(name).collect();
-        words(Anchor::End, names)
+        label_layer(Anchor::End, names)
     }
 
     fn headings(&self, cells: &Cells) -> Layer {
@@ -130,16 +131,16 @@ impl MatrixScene<'_> {
                 let text = match self.writes.map(|writes| writes.get(column as usize)) {
                     None => self.name(column),
                     Some(Some(write)) if cells.cell_width >= 56.0 => {
-                        labels.push((Point::new(center.x, TOP - 7.0), seconds(write.at_us)));
+                        labels.push(Label::new(Point::new(center.x, TOP - 7.0), seconds(write.at_us)));
                         short(&write.key)
                     }
                     Some(Some(write)) => ["#", &write.number.to_string()].concat(),
                     Some(None) => continue,
                 };
-                labels.push((Point::new(center.x, TOP - 20.0), text));
+                labels.push(Label::new(Point::new(center.x, TOP - 20.0), text));
             }
         }
-        words(Anchor::Middle, labels)
+        label_layer(Anchor::Middle, labels)
     }
 
     /// Draws the members' actual states below the column labels, for comparison.
@@ -225,7 +226,14 @@ mod tests {
     const DOWN: Mark = Mark { state: NodeState::Down, write: WriteState::Lacks };
 
     fn matrix_scene<'a>(matrix: &'a Matrix, marks: &'a [Mark]) -> MatrixScene<'a> {
-        MatrixScene { matrix, names: &[], writes: None, marks, selected: Some(1), size: (600.0, 400.0) }
+        MatrixScene {
+            matrix,
+            names: &[],
+            writes: None,
+            marks,
+            selected: Some(1),
+            size: Size::new(600.0, 400.0),
+        }
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! Draws network partitions and blocked or slow paths. They are known only in simulations and in recordings
 //! of simulations.
 
-use crate::draw::layout::{Layout, Point, Shape};
-use crate::draw::shapes::{Color, Ink, Layer, Shapes, head, layer, trimmed};
+use crate::draw::layout::{Layout, Point, Segment, Shape};
+use crate::draw::shapes::{Color, Ink, Layer, Shapes, arrowhead, layer, trimmed};
 use crate::protocol::Frame;
 use crate::protocol::paths::{Path, PathState};
 
@@ -20,15 +20,18 @@ fn paths(layout: &Layout, paths: &[Path]) -> Vec<Layer> {
     let mut slow = Vec::new();
     for path in paths {
         let Some(line) = layout.line(path.from.into(), path.to.into()) else { continue };
-        let (from, to) = trimmed(line, layout.node_radius + 4.0);
+        let line = trimmed(line, layout.node_radius + 4.0);
+        let Segment { from, to } = line;
         match path.state {
-            PathState::Slow => slow.push((from, to)),
-            PathState::Cut | PathState::CutOneWay => cut.push((from, to)),
+            PathState::Slow => slow.push(line),
+            PathState::Cut | PathState::CutOneWay => cut.push(line),
         }
         match path.state {
             PathState::Slow => {}
-            PathState::CutOneWay => heads.extend(head(from, to, 8.0)),
-            PathState::Cut => heads.extend(head(from, to, 8.0).into_iter().chain(head(to, from, 8.0))),
+            PathState::CutOneWay => heads.extend(arrowhead(from, to, 8.0)),
+            PathState::Cut => {
+                heads.extend(arrowhead(from, to, 8.0).into_iter().chain(arrowhead(to, from, 8.0)))
+            }
         }
     }
     vec![
@@ -63,7 +66,8 @@ fn cut_marks(layout: &Layout, groups: &[u8]) -> Vec<Layer> {
     }
     // End each line before the node labels.
     let length = layout.radius + layout.node_radius + 6.0;
-    let borders =
-        arcs.iter().map(|(start, ..)| (layout.center, layout.center.offset_by_angle(*start, length)));
+    let borders = arcs
+        .iter()
+        .map(|(start, ..)| Segment::new(layout.center, layout.center.offset_by_angle(*start, length)));
     vec![layer(Color::Down, 1.0, Ink::Stroke(3.0), Shapes::Lines(borders.collect()))]
 }

@@ -3,6 +3,7 @@
 //! are expected values under the same models.
 
 use crate::browser::math::pow;
+use crate::draw::chart::DataPoint;
 use crate::format::{counted, group};
 use rumormill_core::broadcast::senders;
 use rumormill_core::{Mode, Strategy, Tuning};
@@ -12,7 +13,7 @@ use rumormill_sim::{Network, theory};
 #[derive(Clone, Debug, PartialEq)]
 pub struct TheoryLine {
     /// Microseconds since the write, and the fraction of nodes that have it.
-    pub points: Vec<(u64, f32)>,
+    pub points: Vec<DataPoint>,
     /// A short summary of the prediction.
     pub summary: String,
     /// A sentence for the user that gives the prediction's formula and its source.
@@ -59,7 +60,7 @@ fn ranges(nodes: u32, tuning: &Tuning, network: &Network, mut caveats: Vec<&'sta
     let latency_us = network.latency.median().as_micros();
     caveats.push(OF_EACH_HOP);
     TheoryLine {
-        points: (0..=most).map(|hop| (u64::from(hop) * latency_us, reached(hop))).collect(),
+        points: (0..=most).map(|hop| DataPoint::new(u64::from(hop) * latency_us, reached(hop))).collect(),
         summary: format!(
             "Hybrid: {}, {} payload messages",
             counted(most as usize, "hop", "hops"),
@@ -82,13 +83,13 @@ fn tree(
 ) -> Option<TheoryLine> {
     let hops = theory::tree_hops(nodes, tuning.arity)?;
     let latency_us = network.latency.median().as_micros();
-    let mut points = vec![(0, 1.0 / nodes as f32)];
+    let mut points = vec![DataPoint::new(0, 1.0 / nodes as f32)];
     let mut reached = 1u64;
     let mut row = 1u64;
     for hop in 1..=hops {
         row = row.saturating_mul(u64::from(tuning.arity));
         reached = reached.saturating_add(row).min(u64::from(nodes));
-        points.push((u64::from(hop) * latency_us, reached as f32 / nodes as f32));
+        points.push(DataPoint::new(u64::from(hop) * latency_us, reached as f32 / nodes as f32));
     }
     caveats.push(OF_EACH_HOP);
     Some(TheoryLine {
@@ -114,14 +115,14 @@ fn random(nodes: u32, tuning: &Tuning, mut caveats: Vec<&'static str>) -> Option
     let n = f64::from(nodes);
     let fanout = f64::from(tuning.fanout);
     let mut informed = 1.0 / n;
-    let mut points = vec![(0, informed as f32)];
+    let mut points = vec![DataPoint::new(0, informed as f32)];
     for round in 1..=STEPS_MAX {
         // A node still lacks the write after this round only if no peer pushes the write to it. If pull is
         // enabled, all the peers that the node contacts must also lack the write.
         let not_pushed = pow(1.0 - 1.0 / n, n * informed * fanout);
         let not_pulled = if tuning.mode.pulls() { pow(1.0 - informed, fanout) } else { 1.0 };
         informed = 1.0 - (1.0 - informed) * not_pushed * not_pulled;
-        points.push((u64::from(round) * tuning.interval_us.as_micros(), informed as f32));
+        points.push(DataPoint::new(u64::from(round) * tuning.interval_us.as_micros(), informed as f32));
         if (1.0 - informed) * n < 0.5 {
             break;
         }
@@ -167,8 +168,8 @@ mod tests {
             let rounds = line.points.len() as f64 - 1.0;
             let formula = theory::push_rounds(nodes);
             assert!((rounds - formula).abs() < 3.0, "{nodes}: {rounds} rounds, {formula}");
-            assert!(line.points.is_sorted_by(|a, b| a.0 < b.0));
-            assert!(line.points.is_sorted_by(|a, b| a.1 < b.1));
+            assert!(line.points.is_sorted_by(|a, b| a.at_us < b.at_us));
+            assert!(line.points.is_sorted_by(|a, b| a.value < b.value));
         }
     }
 
@@ -186,7 +187,7 @@ mod tests {
     fn tree_reaches_all_nodes_in_expected_hops() {
         let line = of(100, Tuning { strategy: Strategy::Tree, ..Tuning::default() }).expect("arity 2");
         assert_eq!(line.points.len(), 8);
-        assert_eq!(line.points[7].1, 1.0);
+        assert_eq!(line.points[7].value, 1.0);
         assert!(line.summary.contains("198"), "{}", line.summary);
     }
 

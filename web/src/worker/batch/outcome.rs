@@ -1,6 +1,7 @@
 //! Computes how fast a write propagated in one simulation run and how much traffic it caused, from the
 //! worker's progress reports.
 
+use crate::draw::chart::DataPoint;
 use crate::protocol::series::Series;
 use crate::protocol::{Frame, Sample, Spread};
 
@@ -8,9 +9,8 @@ use crate::protocol::{Frame, Sample, Spread};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
     pub seed: u64,
-    /// The write's progress, as pairs of microseconds since the write and the fraction of nodes that have it.
-    /// The first pair is at time 0.
-    pub steps: Vec<(u64, f32)>,
+    /// The fraction of nodes that have the write, by time since the write. The first point is at time 0.
+    pub steps: Vec<DataPoint>,
     /// Microseconds until all running nodes had the write; `None` if they never did.
     pub took_us: Option<u64>,
     /// The number of running nodes that did not receive the write.
@@ -76,19 +76,19 @@ fn outcome(spread: &Spread, samples: &[Sample]) -> Outcome {
     let before = samples.partition_point(|sample| sample.at_us < since_us);
     let after = samples.partition_point(|sample| sample.at_us <= since_us).saturating_sub(1);
     let bytes = |sample: Option<&Sample>| sample.map_or(0, |sample| sample.bytes);
-    let mut steps: Vec<(u64, f32)> = Vec::new();
+    let mut steps: Vec<DataPoint> = Vec::new();
     for sample in samples.iter().skip(after) {
         let covered = sample.informed as f32 / sample.up.max(1) as f32;
-        if steps.last().is_none_or(|(_, before)| *before != covered) {
-            steps.push((sample.at_us.saturating_sub(since_us), covered));
+        if steps.last().is_none_or(|step| step.value != covered) {
+            steps.push(DataPoint::new(sample.at_us.saturating_sub(since_us), covered));
         }
     }
     let took_us = spread.complete_us.map(|at_us| at_us.saturating_sub(since_us));
     if let Some(took_us) = took_us {
         // Add the curve's final point, at which all nodes have the write, explicitly. The simulator limits
         // the number of samples, so it may have dropped the sample for that time.
-        steps.retain(|(at_us, _)| *at_us < took_us);
-        steps.push((took_us, 1.0));
+        steps.retain(|step| step.at_us < took_us);
+        steps.push(DataPoint::new(took_us, 1.0));
     }
     // Count bytes only until the last node received the write. That time is given by the first sample in
     // which the number of nodes with the write has its final value.
@@ -118,7 +118,7 @@ mod tests {
         let complete = Spread { informed: 10, complete_us: Some(800), ..spread };
         run.take(frame(vec![sample(700, 4, 200), sample(800, 10, 250), sample(900, 10, 999)], complete), 0);
         assert!(run.is_complete());
-        let steps = vec![(0, 0.1), (200, 0.4), (300, 1.0)];
+        let steps = vec![DataPoint::new(0, 0.1), DataPoint::new(200, 0.4), DataPoint::new(300, 1.0)];
         let expected = Outcome { seed: 7, steps, took_us: Some(300), missed: 0, up: 10, bytes: 150 };
         assert_eq!(run.outcome(7), expected);
         run.take(frame(vec![], Spread { informed: 10, up: 11, ..spread }), 0);
@@ -133,6 +133,6 @@ mod tests {
         assert!(!run.is_complete());
         let outcome = run.outcome(1);
         assert_eq!((outcome.took_us, outcome.missed, outcome.bytes), (None, 3, 80));
-        assert_eq!(outcome.steps, [(0, 0.1), (50, 0.7)]);
+        assert_eq!(outcome.steps, [DataPoint::new(0, 0.1), DataPoint::new(50, 0.7)]);
     }
 }

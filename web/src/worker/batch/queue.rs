@@ -136,6 +136,7 @@ impl Queue {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::draw::chart::DataPoint;
     use crate::protocol::TimedOperation;
     use crate::protocol::{Operation, Report};
     use crate::setup::{Field, Setup, Variation};
@@ -178,11 +179,11 @@ pub(crate) mod tests {
         for outcome in queue.outcomes(0) {
             let took_us = outcome.took_us.expect("the run is complete");
             assert!((50..1_000).contains(&took_us), "{outcome:?}");
-            assert_eq!(outcome.steps.last(), Some(&(took_us, 1.0)));
+            assert_eq!(outcome.steps.last(), Some(&DataPoint::new(took_us, 1.0)));
             assert!(outcome.steps.is_sorted());
         }
         let band = band(queue.outcomes(0)).expect("at least one run");
-        assert_eq!(band.points.last().map(|(_, parts)| *parts), Some([1.0; 3]));
+        assert_eq!(band.points.last().map(|point| point.percentiles), Some([1.0; 3]));
     }
 
     #[test]
